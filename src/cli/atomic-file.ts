@@ -40,7 +40,8 @@ export function syncFolder(path: string): void {
   }
 }
 
-async function refuseToReplace(path: string): Promise<void> {
+/** @throws Failure if the file exists. */
+export async function refuseToReplace(path: string): Promise<void> {
   if ((await lstat(path).catch(() => undefined)) === undefined) return;
   throw new Failure(
     'notPossible',

@@ -4,6 +4,7 @@ export type Output = NodeJS.WritableStream & {
   readonly isTTY?: boolean;
   readonly columns?: number;
   readonly rows?: number;
+  readonly fd?: number;
 };
 
 export interface Terminal {

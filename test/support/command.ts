@@ -1,6 +1,9 @@
 // Runs the command `assent` in this process, on a terminal of the test.
 
 import assert from 'node:assert/strict';
+import { closeSync, fchmodSync, fstatSync, mkdtempSync, openSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
 import type { z } from 'zod';
 import { COMMANDS } from '../../src/cli/commands/index.ts';
@@ -18,7 +21,11 @@ export interface Ran {
 type Environment = Readonly<Record<string, string>>;
 
 /** Words are separated by spaces, unless they are in double quotes. */
-export function launch(line: string, environment: Environment = {}, { isTTY = false } = {}) {
+export function launch(
+  line: string,
+  environment: Environment = {},
+  { isTTY = false, fd }: { isTTY?: boolean; fd?: number } = {},
+) {
   const words = [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
   const seen: Ran = { code: -1, stdout: '', stderr: '' };
   const output = (name: 'stdout' | 'stderr') => {
@@ -32,7 +39,7 @@ export function launch(line: string, environment: Environment = {}, { isTTY = fa
   const interrupted = new AbortController();
   const terminal = {
     stdin: () => keyboard,
-    stdout: output('stdout'),
+    stdout: Object.assign(output('stdout'), fd === undefined ? {} : { fd }),
     stderr: output('stderr'),
     environment,
     signal: interrupted.signal,
@@ -48,6 +55,21 @@ export function launch(line: string, environment: Environment = {}, { isTTY = fa
 
 export function assent(line: string, environment?: Environment): Promise<Ran> {
   return launch(line, environment).ended;
+}
+
+/** Runs a command whose output goes to a file with this mode, and returns the file's new mode. */
+export async function modeAfterRedirect(line: string, environment: Environment, mode = 0o644) {
+  const folder = mkdtempSync(join(tmpdir(), 'assent-output-'));
+  const fd = openSync(join(folder, 'output'), 'w');
+  try {
+    fchmodSync(fd, mode);
+    const { code, stderr } = await launch(line, environment, { fd }).ended;
+    assert.equal(code, 0, stderr);
+    return fstatSync(fd).mode & 0o777;
+  } finally {
+    closeSync(fd);
+    rmSync(folder, { recursive: true });
+  }
 }
 
 export function definitionOf(line: string): Definition {

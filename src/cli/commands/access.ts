@@ -3,6 +3,7 @@
 import type { ResponseOf } from '../../contract/index.ts';
 import { command } from '../definition.ts';
 import { CHANGE_OPTIONS, choice, duration, optional, orElse, text } from '../parameters.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 import type { Session } from '../session.ts';
 import { timeText } from '../text.ts';
 import type { Lines, View } from '../view.ts';
@@ -19,6 +20,7 @@ function tokenText({ name, role, expiresAtMs }: IssuedSecret['token']): string {
 function withSecretNotes(issued: IssuedSecret, session: Session): IssuedSecret {
   const { token, secret } = issued;
   if (secret === null) return issued;
+  makeOutputPrivate(session);
   session.note(tokenText(token));
   if (token.previousExpiresAtMs !== null)
     session.note(`The previous secret expires at ${timeText(token.previousExpiresAtMs)}.`);

@@ -10,13 +10,14 @@ import {
   publicKeys,
   serviceKeys,
 } from '../../shared/signature/keys.ts';
-import { writeFileAtomically } from '../atomic-file.ts';
+import { refuseToReplace, writeFileAtomically } from '../atomic-file.ts';
 import { FILES } from '../cluster-folder.ts';
 import { command } from '../definition.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { replaceInPlace } from '../init/files.ts';
 import { algorithmOf, initialKeys, keysText, readKeysFile, rotated } from '../init/signing-keys.ts';
 import { choice, list, optional, parsed } from '../parameters.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 import type { Session } from '../session.ts';
 import type { Lines, View } from '../view.ts';
 import { folderOf } from './init.ts';
@@ -107,16 +108,20 @@ export const SIGNING_KEY_COMMANDS = [
   command({
     name: 'signing-key init',
     summary: 'Set up signed calls, with one file for the nodes and one for a program.',
-    details: `In the working directory, it creates ${CLUSTER_FILE} unless that exists, and exports the program's keys to TOKEN-keys.json. Nothing is overwritten.`,
+    details: `In the working directory, it creates ${CLUSTER_FILE} unless that exists, and exports the program's keys to PROGRAM-keys.json. Nothing is overwritten.`,
     example: 'shop --audience http://127.0.0.1:3000',
     args: { program: PROGRAM },
     options: { audience: AUDIENCE },
     prints: ['signingKeys'],
     managesClusterDir: true,
     async run({ program, audience }) {
+      const file = `${program}-keys.json`;
+      if (file === CLUSTER_FILE)
+        throw usageFailure(`${file} is the nodes' file, so give the program another name`);
+      // New keys for the nodes would not match the file of the program.
+      await refuseToReplace(file);
       if (!existsSync(CLUSTER_FILE))
         await writeFileAtomically(CLUSTER_FILE, keysText(initialKeys('HS256')));
-      const file = `${program}-keys.json`;
       await writeFileAtomically(file, keysText(exported(CLUSTER_FILE, audience, program)));
       return resultOf(file, readKeysFile(CLUSTER_FILE), []);
     },
@@ -220,6 +225,7 @@ export const SIGNING_KEY_COMMANDS = [
     managesClusterDir: true,
     run({ file, audience, worker }, session) {
       const { keys } = exported(fileOf(file, session), audience, worker);
+      if (keys.some((key) => algorithmOf(key) === 'HS256')) makeOutputPrivate(session);
       return Promise.resolve({ keys: keys.map((key) => ({ ...key })) });
     },
     show: showJwks,

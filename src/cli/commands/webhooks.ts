@@ -15,6 +15,7 @@ import {
   orElse,
   text,
 } from '../parameters.ts';
+import { makeOutputPrivate } from '../private-output.ts';
 import type { Session } from '../session.ts';
 import { pluralize, timeText } from '../text.ts';
 import { STATUSES, TYPES } from './filter.ts';
@@ -59,6 +60,7 @@ function problemLines(hook: Webhook) {
 function withSecretNotes(issued: IssuedSecret, session: Session): IssuedSecret {
   const { webhook, secret } = issued;
   if (secret === null) return issued;
+  makeOutputPrivate(session);
   if (webhook.previousExpiresAtMs !== null)
     session.note(
       `Events are also signed with the previous secret until ${timeText(webhook.previousExpiresAtMs)}.`,

@@ -39,11 +39,10 @@ export function keysText(keys: Jwks): string {
 export function readKeysFile(file: string): Jwks {
   const text = readTextFile(file);
   try {
-    if (
-      parseKeys(text)
-        .slice(0, 2)
-        .some(({ signing }) => signing === undefined)
-    )
+    const keys = parseKeys(text);
+    if (keys[0]?.aud !== undefined)
+      throw new Error("it has a program's keys. Name the file from which they were exported");
+    if (keys.slice(0, 2).some(({ signing }) => signing === undefined))
       throw new Error('it must begin with private keys');
   } catch (error) {
     throw fileFailure(file, error);

@@ -110,6 +110,8 @@ function keySetOf(file: NamedFile, text: string): KeySet {
     throw unusable(file, `cannot be used: ${messageOf(error)}`);
   }
   const [first] = keys;
+  if (first?.aud !== undefined)
+    throw unusable(file, "has a program's keys; name the file from which they were exported");
   if (first?.signing === undefined) throw unusable(file, 'must begin with a private key');
   // Only a workflow worker's key has `sub`: the caller identity that it signs for.
   if (keys.some(({ sub }) => sub !== undefined))

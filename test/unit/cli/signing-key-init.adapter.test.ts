@@ -17,7 +17,7 @@ import { SignatureVerifier } from '../../../src/client/signature/verifier.ts';
 import { workerSignerOf } from '../../../src/client/signature/worker-signer.ts';
 import { parseKeys } from '../../../src/shared/signature/keys.ts';
 import { SIGNATURE_HEADER, signerOf } from '../../../src/shared/signature/token.ts';
-import { assent, assertFits } from '../../support/command.ts';
+import { assent, assertFits, modeAfterRedirect } from '../../support/command.ts';
 
 const [SHOP, BANK] = ['http://shop', 'http://bank'];
 const BRANCH = { gid: 'g', transactionType: 'workflow', branchId: 'pay', op: 'action' };
@@ -84,10 +84,34 @@ it('instances with the exports from before and after a rotation accept each othe
 it('overwrites nothing, and writes nowhere else', async () => {
   await run(`init shop --audience ${SHOP}`);
   const before = ['cluster-keys.json', 'shop-keys.json'].map(read);
-  for (const name of ['shop', 'cluster'])
-    expect((await run(`init ${name} --audience ${BANK}`)).stderr).toContain('already exists');
+  expect((await run(`init shop --audience ${BANK}`)).stderr).toContain('already exists');
+  expect((await run(`init cluster --audience ${BANK}`)).stderr).toContain('another name');
   expect((await run(`init ../shop --audience ${BANK}`)).code).toBe(2);
   expect(['cluster-keys.json', 'shop-keys.json'].map(read)).toEqual(before);
+});
+
+it("puts no new keys for the nodes beside a program's older file", async () => {
+  await run(`init shop --audience ${SHOP}`);
+  rmSync('cluster-keys.json');
+  expect((await run(`init shop --audience ${SHOP}`)).stderr).toContain('already exists');
+  expect(readdirSync('.')).toEqual(['shop-keys.json']);
+});
+
+it("says that a program's file is not the nodes'", async () => {
+  await run(`init shop --audience ${SHOP}`);
+  expect((await run(`export shop-keys.json --audience ${SHOP}`)).stderr).toContain(
+    "it has a program's keys",
+  );
+});
+
+it.each([
+  ['HS256', 0o644, 0o600],
+  ['HS256', 0o640, 0o640],
+  ['EdDSA', 0o644, 0o644],
+])('an export of %s keys leaves a file of the mode %i with the mode %i', async (alg, from, to) => {
+  await run(`create keys.json --algorithm ${alg}`);
+  const line = `signing-key export keys.json --audience ${SHOP}`;
+  expect(await modeAfterRedirect(line, {}, from)).toBe(to);
 });
 
 it('says why a public key, or an export without a name, cannot sign', async () => {

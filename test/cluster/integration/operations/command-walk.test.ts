@@ -5,7 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../../../src/cli/commands/index.ts';
-import { assent, assertFits, definitionOf, exampleOf, launch } from '../../../support/command.ts';
+import {
+  assent,
+  assertFits,
+  definitionOf,
+  exampleOf,
+  launch,
+  modeAfterRedirect,
+} from '../../../support/command.ts';
 import { recordedBolt } from '../../../support/dtm-bolt.ts';
 import { freePorts } from '../../../support/free-ports.ts';
 import { restoreDamaged } from '../../../support/restored-data.ts';
@@ -41,6 +48,22 @@ async function restored(cluster: RealCluster, file: string): Promise<RealNode> {
   });
   return cluster.startAnother({ 'node.dataDir': directory, 'listen.peerPort': String(port) });
 }
+
+it('a file that gets a secret becomes private, and no other file does', async () => {
+  const cluster = await startCluster([1]);
+  onTestFinished(() => cluster.close());
+  const url = urlOf(cluster.nodes[0]!);
+  const modeAfter = (line: string) => modeAfterRedirect(line, { ASSENT_ENDPOINTS: url });
+  for (const line of [
+    'token create ada --role viewer',
+    'token rotate ada --json',
+    `webhook add ledger ${url}/api/ping`,
+    'webhook rotate ledger',
+  ])
+    expect(await modeAfter(line), line).toBe(0o600);
+  for (const line of ['token list', 'token rotate ada --dry-run'])
+    expect(await modeAfter(line), line).toBe(0o644);
+});
 
 it.each(['people', 'scripts'])(
   'every command works, and prints what %s need',

@@ -3,7 +3,12 @@
 import { createHash } from 'node:crypto';
 import { createLocalJWKSet, decodeProtectedHeader, type JSONWebKeySet, jwtVerify } from 'jose';
 import { expect, it, onTestFinished } from 'vitest';
-import { derivedKey, generateKey, parseKeys } from '../../../../../src/shared/signature/keys.ts';
+import {
+  derivedKey,
+  generateKey,
+  parseKeys,
+  serviceKeys,
+} from '../../../../../src/shared/signature/keys.ts';
 import { answerOk, startGrpcService } from '../../../../support/grpc-service.ts';
 import { callerWith, service, via } from './fixture.ts';
 
@@ -87,6 +92,9 @@ it('signs with the first key of the last file that could be used', async () => {
     '',
     whole.slice(0, -9),
     fileOf({ ...next, d: undefined })['keys.json'],
+    fileOf(...serviceKeys(parseKeys(fileOf(generateKey('HS256'))['keys.json']), [url]).keys)[
+      'keys.json'
+    ],
     `\ufeff${whole}\r\n`,
   ]) {
     write({ 'keys.json': text });
@@ -95,7 +103,13 @@ it('signs with the first key of the last file that could be used', async () => {
     await call(`${url}/a`);
   }
   const notJson = 'cannot be used: it is not JSON';
-  expect(problems).toEqual([notJson, notJson, 'must begin with a private key', undefined]);
+  expect(problems).toEqual([
+    notJson,
+    notJson,
+    'must begin with a private key',
+    expect.stringContaining("a program's keys"),
+    undefined,
+  ]);
   const kids = sent('assent-signature').map((token) => decodeProtectedHeader(String(token)).kid);
-  expect(kids).toEqual([old.kid, old.kid, old.kid, next.kid]);
+  expect(kids).toEqual([old.kid, old.kid, old.kid, old.kid, next.kid]);
 });
