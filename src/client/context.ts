@@ -114,7 +114,8 @@ export function newTransaction(
   checkStartOptions(options, START_OPTIONS);
   concurrencyOptionsOf(options);
   const id = gidOf(options.gid);
-  // A message's gid is used up by its barrier, and `sendOnCommit` goes on to another.
+  // A message needs no record of its rollback: its barrier blocks the gid, and the next attempt of
+  // `sendOnCommit` has another gid.
   const remembersRollback =
     typeof options.gid === 'string' && transactionType !== 'msg' && !options.gidRetention;
   const rules = ruleFieldsOf(context.rules, remembersRollback);

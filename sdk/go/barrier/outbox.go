@@ -126,7 +126,8 @@ func (o *Outbox[Tx]) run(ctx context.Context, a *attempt, fn func(Tx) (any, erro
 		}
 		return err
 	}
-	// In a branch the error stands, so that the branch's retry finds its row.
+	// In a branch, the commit's error is returned whatever settle learns, so that the branch is
+	// retried and finds its barrier row.
 	if outcome := o.settle(ctx, a, err); !isInBranch {
 		return outcome
 	}

@@ -24,7 +24,7 @@ interface EndingDetails {
   readonly pendingCancellation?: string | undefined;
   /** Its all-or-nothing timeout has passed. */
   readonly hasTimedOut?: true | undefined;
-  /** What has begun its rollback, or that of a child after whose failure it began no step. */
+  /** What has interrupted the workflow, or its child. The workflow's next step clears a child's cause. */
   readonly interruptedBy?: 'timeout' | 'abort' | undefined;
   /** The cause of the pending ending. Absent: a timeout or an all-or-nothing cancellation. */
   readonly pendingCause?: EndingCause | undefined;

@@ -93,7 +93,8 @@ export function createRun(
     revocationOf(state, schedule.owner, wallMsOf(context)) === undefined,
     'OQ5: a run starts for a revoked owner',
   );
-  // The children that an older SDK has begun saw no time, and must replay without one.
+  // A stored schedule without `hasStableGids` gives its runs no scheduled time, because their
+  // children began without that time, and must replay the same.
   const transaction = inputOfRun(
     state,
     schedule,

@@ -264,7 +264,8 @@ def _report_order(before: Outline, after: Outline, what: str, *, is_typed: bool)
             # A TypedDict has the order of its declaration.
             is_reordered = orders.get(path) == _json.sorted_keys(keys)
         else:
-            # The literal of a payload has members of several types, or strings.
+            # A dict whose values are strings, or of several types, is a record, whose order is
+            # unlikely to matter.
             classes = {class_of(member) for _, member in part["of"]}
             is_reordered = len(classes) == 1 and classes != {"str"}
         if is_reordered:
