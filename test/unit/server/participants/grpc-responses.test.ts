@@ -117,8 +117,10 @@ describe('the answer of a gRPC service', () => {
   });
 
   it('counts when the service has closed the stream without reading the whole request', async () => {
-    const { port } = await service((stream) => {
+    const { port } = await service(async (stream) => {
       stream.pause().respond({ ...HEADERS, 'grpc-status': '10' }, { endStream: true });
+      // Node 26 would drop the headers of a stream that is closed in the same turn.
+      await nextTurn();
       stream.close();
     });
     const payload = new Uint8Array(1_000_000);
