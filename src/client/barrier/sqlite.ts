@@ -283,7 +283,8 @@ function rollBack(database: SqliteDatabase): void {
   if (database.inTransaction) database.exec('ROLLBACK');
 }
 
-const NOT_SYNCHRONOUS = 'the handler of a SQLite barrier must not return a promise';
+const NOT_SYNCHRONOUS =
+  'the handler of a SQLite barrier must not return a promise, because its writes after an await would commit outside the transaction';
 
 /** An async function must not even begin, because its writes after an `await` would commit alone. */
 export function checkFunctionFor(barrier: unknown, business: unknown): void {

@@ -1,8 +1,11 @@
 // assent signing-key init, with the programs and the nodes that read its two files.
 
+import { execFileSync } from 'node:child_process';
 import {
+  closeSync,
   existsSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -17,7 +20,7 @@ import { SignatureVerifier } from '../../../src/client/signature/verifier.ts';
 import { workerSignerOf } from '../../../src/client/signature/worker-signer.ts';
 import { parseKeys } from '../../../src/shared/signature/keys.ts';
 import { SIGNATURE_HEADER, signerOf } from '../../../src/shared/signature/token.ts';
-import { assent, assertFits, modeAfterRedirect } from '../../support/command.ts';
+import { assent, assertFits, launch, modeAfterRedirect } from '../../support/command.ts';
 
 const [SHOP, BANK] = ['http://shop', 'http://bank'];
 const BRANCH = { gid: 'g', transactionType: 'workflow', branchId: 'pay', op: 'action' };
@@ -112,6 +115,16 @@ it.each([
   await run(`create keys.json --algorithm ${alg}`);
   const line = `signing-key export keys.json --audience ${SHOP}`;
   expect(await modeAfterRedirect(line, {}, from)).toBe(to);
+});
+
+it('an export leaves the mode of a named pipe, as of any device', async () => {
+  await run('create keys.json');
+  execFileSync('mkfifo', ['-m', '666', 'pipe']);
+  const fd = openSync('pipe', 'r+');
+  onTestFinished(() => closeSync(fd));
+  const { code } = await launch(`signing-key export keys.json --audience ${SHOP}`, {}, { fd })
+    .ended;
+  expect([code, statSync('pipe').mode & 0o777]).toEqual([0, 0o666]);
 });
 
 it('says why a public key, or an export without a name, cannot sign', async () => {
