@@ -22,7 +22,11 @@ const service = createServer((request, response) => {
   load.now += 1;
   load.peak = Math.max(load.peak, load.now);
   load.startsMs.push(performance.now());
-  load.paid.add(request.url ?? '');
+  // The rest of the query does not identify a call, because a retry gains hints for barriers.
+  const { pathname, searchParams } = new URL(request.url ?? '', origins.service);
+  load.paid.add(
+    [pathname, ...['gid', 'branch_id', 'op'].map((key) => searchParams.get(key))].join(),
+  );
   setTimeout(() => {
     load.now -= 1;
     response.writeHead(200, { 'assent-barrier': 'none' }).end('{}');
