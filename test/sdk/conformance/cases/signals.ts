@@ -143,15 +143,18 @@ export const SIGNALS: Cases = {
           { ...GO, async: true },
           { do: 'wait', name: 'stop', signal: 'stop', async: true },
           { do: 'select', name: 'first', of: ['go', 'stop'] },
+          // A run that outlives the eviction must not end the workflow between the two signals.
+          { do: 'wait', name: 'end', signal: 'end' },
           returns('first'),
         ],
-        { signals: { stop: {} } },
+        { signals: { stop: {}, end: {} } },
       ),
     );
     await run.evict('');
     run.app.isUnreachable = true;
     await run.signal('stop');
     await run.signal('go');
+    await run.signal('end');
     run.app.isUnreachable = false;
     expect(await s.hurrying(run.result())).toBe('stop');
   },
