@@ -70,6 +70,9 @@ async function serve(
     port,
     directory,
     stopSignal: 'SIGINT',
+    // SIGINT sends an error to every connection. pg's `pool.end()` resolves before its connections
+    // have closed, so the pool would throw that error. SIGQUIT sends only a warning.
+    discardSignal: 'SIGQUIT',
     account,
     // It accepts, and refuses, while it recovers.
     probe: () => answers(url),

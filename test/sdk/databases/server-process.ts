@@ -36,6 +36,8 @@ export interface ServerCommand {
   readonly directory: string;
   /** What ends it in an orderly way. */
   readonly stopSignal: NodeJS.Signals;
+  /** What ends it when its data is about to be deleted. The default is `stopSignal`. */
+  readonly discardSignal?: NodeJS.Signals;
   readonly account?: Account | undefined;
   /** Succeeds once the server serves, where accepting connections is not enough. */
   readonly probe?: () => Promise<unknown>;
@@ -173,7 +175,7 @@ export class ServerProcess {
   async stop(): Promise<void> {
     process.off('exit', this.#killAtExit);
     const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOPPED_WITHIN_MS);
-    await this.#end(this.#command.stopSignal);
+    await this.#end(this.#command.discardSignal ?? this.#command.stopSignal);
     clearTimeout(timer);
     await rm(this.#command.directory, { recursive: true, force: true });
   }

@@ -1,6 +1,6 @@
 // The servers themselves: each starts, answers its driver, survives a kill, and leaves nothing behind.
 
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { Redis } from 'ioredis';
 import { createConnection } from 'mysql2/promise';
 import pg from 'pg';
@@ -37,6 +37,28 @@ it('PostgreSQL starts with prepared transactions allowed, and stops', async ({ s
   const { pid } = server.process;
   await server.stop();
   expect(existsSync(`/proc/${pid}`)).toBe(false);
+});
+
+// pg's `pool.end()` resolves before the server has read the request to disconnect.
+it('PostgreSQL stops without an error for a pool that has ended', async ({ skip }) => {
+  const server = await startPostgreSql();
+  if (server.kind === 'skipped') return skip(server.reason);
+  const errors: string[] = [];
+  const pool = new pg.Pool({ connectionString: server.url });
+  pool.on('error', (error) => errors.push(error.message));
+  const [{ pid }] = (await pool.query('SELECT pg_backend_pid() AS pid')).rows;
+  const status = () => readFileSync(`/proc/${pid}/status`, 'utf8');
+  process.kill(pid, 'SIGSTOP');
+  await expect.poll(status).toMatch(/^State:\s+T/m);
+  const disconnected = new Promise((resolve) => pool.once('remove', resolve));
+  await pool.end();
+
+  const stopped = server.stop();
+  // The backend resumes with the shutdown's signal pending, and the request still unread.
+  await expect.poll(status).toMatch(/^ShdPnd:\s+0*[1-9a-f]/m);
+  process.kill(pid, 'SIGCONT');
+  await Promise.all([stopped, disconnected]);
+  expect(errors).toEqual([]);
 });
 
 it('Redis starts, and stops', async ({ skip }) => {
