@@ -1,4 +1,5 @@
-// Follows each workflow that has gone to a worker through its queue, by the changes of its state.
+// Tracks which worker has each workflow that a queue has assigned. That record is a claim. It lasts
+// from the reservation until the run ends, which the changes of the workflow's state reveal.
 
 import { isRejected } from '../patterns/index.ts';
 import { isFinal, type Transaction } from '../transaction/index.ts';
@@ -11,7 +12,7 @@ export class Claims {
   readonly #workers = new Map<string, Worker>();
   readonly #onRoom: (worker: Worker) => void;
 
-  /** `onRoom`: the worker may be able to take another workflow. */
+  /** `onRoom` is called when a worker may be able to take another workflow. */
   constructor(rejectionsMax: number, onRoom: (worker: Worker) => void) {
     this.rejections = new Rejections(rejectionsMax);
     this.#onRoom = onRoom;
@@ -32,7 +33,10 @@ export class Claims {
     this.#onRoom(worker);
   }
 
-  /** `isDelivered`: this change has ended the workflow's delivery, as by granting the lease. */
+  /**
+   * Updates the workflow's claim after a change of its state. `isDelivered` is true if this change
+   * has ended the workflow's delivery, for example by granting the lease.
+   */
   changed(gid: string, after: Transaction | undefined, isDelivered: boolean, nowMs: number): void {
     const isOver = after === undefined || isFinal(after.state.status);
     if (isOver || !isRejected(after)) this.rejections.delete(gid);
@@ -61,7 +65,7 @@ export class Claims {
     this.delete(gid);
   }
 
-  /** Forgets the worker's runs whose leases have expired by then. */
+  /** Deletes the worker's claims whose leases have expired by `nowMs`. */
   expire({ load }: Worker, nowMs: number): void {
     for (const [gid, { endsAtMs }] of load.claims) if (endsAtMs <= nowMs) this.delete(gid);
   }

@@ -4,17 +4,18 @@
 //
 // Invariants
 //   QU1. A worker gets only the workflows and barriers that its last poll names, only gids that its
-//        token may use, and no more than its room.
-//   QU2. An item for which no worker has room waits here by gid, and costs neither a command nor a
-//        read. It is woken, with room reserved, when its turn has come.
-//   QU3. A delivery proves nothing. A workflow's ends when a run has the lease, and is repeated
-//        otherwise. A check-back is decided only by an answer with the delivery's id.
-//   QU4. A queue may hold another item only while it holds fewer than remain free, of items and of
-//        wait lists.
-//   QU5. While items wait at the throttle, the waiters with their audience are not woken. So under a
-//        limit, a delivery costs a few reads, whatever the size of the backlog.
-//   QU6. A worker gets only as many runs of a workflow as it can start soon (intake.ts), and only
-//        those that are isolated enough there (patterns/typed-workflows/failing-runs.ts).
+//        token may use, and no more items than it has room for.
+//   QU2. An item for which no worker has room waits here as a gid, and costs neither a command nor
+//        a read. When its turn comes, the dispatcher reserves room and wakes its transaction.
+//   QU3. Sending an item does not prove that a worker got it. A workflow is delivered again until a
+//        run has the lease. A check-back is decided only by an answer with the delivery's id.
+//   QU4. All queues share a limit on waiting items, and a limit on wait lists. A queue may add an
+//        item or a list only while it holds fewer of them than remain free.
+//   QU5. While items wait at the throttle, the other items with their audience (wait-list.ts) are
+//        not woken. So under a limit, a delivery costs a few reads, however large the backlog is.
+//   QU6. A worker gets only as many runs of a workflow as it can start soon (intake.ts). It gets a
+//        workflow that is suspected of crashing workers only if the run would be isolated enough
+//        from other suspects (patterns/typed-workflows/failing-runs.ts).
 //   QU7. During its backoff, a rejected workflow goes once to each worker that has not rejected it.
 
 import type { Cancel, Clock, Random } from '../../base/ports.ts';
@@ -39,10 +40,16 @@ import { WorkerLoad } from './worker-load.ts';
 import { WorkerSlots } from './worker-slots.ts';
 
 const SWEEP_MS = 200;
-/** Between two polls, a worker's room counts for this long, so that work is ready for the next. */
+/**
+ * A worker's room still counts for this long after its poll has ended, so that work is ready when
+ * its next poll arrives.
+ */
 const NEXT_POLL_MS = 500;
 const WORKER_FORGOTTEN_MS = 10_000;
-/** Frees the room if the scheduler never evaluates a woken transaction, such as a damaged one. */
+/**
+ * A reservation expires after this long, in case the scheduler never evaluates the woken
+ * transaction, for example because the transaction is damaged.
+ */
 const RESERVATION_MS = 5_000;
 /** The delay before a workflow that a worker has given back is delivered again. */
 const BUSY_MS = 200;
@@ -68,7 +75,7 @@ export class QueueDispatcher {
   readonly #reservations = new Map<string, Reservation>();
   readonly #deliveries = new Map<string, Delivery>();
   readonly #throttled = new ThrottledWork();
-  /** The workers that have got room or an outbox since the last flush. */
+  /** The workers that may have gained room, or deliveries to send, since the last flush. */
   readonly #changed = new Set<Worker>();
   readonly #slots = new WorkerSlots();
   readonly #claims: Claims;
@@ -91,7 +98,7 @@ export class QueueDispatcher {
     return this.#queues;
   }
 
-  /** The items that have a worker, which has not taken them yet. */
+  /** The items that are assigned to a worker, but that the worker has not taken yet. */
   get assigned(): readonly Reservation[] {
     const delivered = [...this.#deliveries.values()].map(({ reservation }) => reservation);
     return [...this.#reservations.values(), ...delivered];
@@ -130,13 +137,14 @@ export class QueueDispatcher {
   // ------------------------------------------------------------------------------ the scheduler
 
   /**
-   * `start`: a worker's room is reserved, for `call`. `noPlace`: the item must wait, and the
-   * dispatcher will not wake it.
+   * Finds a worker for a due item. `start`: room at a worker is reserved, and `call` may follow.
+   * `heldBack`: the item waits here until the dispatcher wakes it. `noPlace`: the item must wait,
+   * but cannot be listed here, so the dispatcher will not wake it.
    */
   admit(gid: string, audience: Audience, sinceMs: number): 'start' | 'heldBack' | 'noPlace' {
     const reserved = this.#reservations.get(gid);
     const waiter = this.#waiters.get(gid);
-    // An operator may have changed the address meanwhile.
+    // The audiences are compared because an operator may have changed the item's queue address.
     if (reserved !== undefined && isSameAudience(reserved.audience, audience)) {
       if (reserved.worker.free >= 0 && reserved.worker.mayTake(audience)) return 'start';
     } else if (waiter !== undefined && isSameAudience(waiter.list.audience, audience)) {
@@ -155,14 +163,15 @@ export class QueueDispatcher {
 
   /** As `admit`, for a rejected workflow during its backoff (QU7). */
   offer(gid: string, audience: Audience, sinceMs: number): 'start' | 'heldBack' | 'noPlace' {
-    // A workflow with a call in flight is evaluated before `changed` has seen its rejection.
+    // Records the rejection here too, because the scheduler evaluates a workflow with a call in
+    // flight before `changed` has seen the rejection.
     this.#claims.rejected(gid);
     const rejectedBy = this.#claims.rejections.of(gid);
     if (rejectedBy === undefined) return 'noPlace';
     return this.admit(gid, { ...audience, rejectedBy }, sinceMs);
   }
 
-  /** Call after each evaluation. It frees an unused reservation. */
+  /** Call this after each evaluation of a transaction, to free a reservation that was not used. */
   evaluated(gid: string, waitsFor: 'worker' | 'throttle' | undefined): void {
     const unused = this.#reservations.size === 0 ? undefined : this.#release(gid);
     if (unused !== undefined) this.#claims.delete(gid);
@@ -174,7 +183,7 @@ export class QueueDispatcher {
     if (waiter !== undefined) this.#dequeue(waiter);
   }
 
-  /** Starts the call that `admit` has allowed. Its `done` runs once, and never inside this call. */
+  /** Starts the call that `admit` has allowed. `done` runs once, and never before this returns. */
   call({ request, mayWrite, isOver, done }: QueueCall): void {
     const reservation = this.#release(request.gid);
     if (reservation === undefined) throw new Error(`${request.gid} has no room reserved`);
@@ -307,7 +316,7 @@ export class QueueDispatcher {
 
   // --------------------------------------------------------------------------------- delivering
 
-  /** Deferred, so that one response carries all that an entry has made due. */
+  /** The flush is deferred, so that one response carries all the work that a log entry made due. */
   #flushLater(worker: Worker): void {
     if (this.#changed.size === 0) this.#deps.clock.defer(() => this.#flush());
     this.#changed.add(worker);
@@ -393,7 +402,8 @@ export class QueueDispatcher {
     this.#cancelSweep ??= this.#deps.clock.after(SWEEP_MS, () => {
       this.#cancelSweep = undefined;
       const nowMs = this.#nowMs();
-      // Workers first, so that no item goes back to a poll that is as old as its lost delivery.
+      // Expired polls are ended first, so that an item whose delivery was lost is not sent to
+      // another poll that is just as old, and whose worker may be dead too.
       for (const queue of [...this.#queues.values()]) this.#sweepWorkers(queue, nowMs);
       for (const [gid, { endsAtMs }] of this.#reservations)
         if (endsAtMs <= nowMs && this.#release(gid)) this.#claims.delete(gid);

@@ -1,17 +1,19 @@
-// How many runs of one workflow a worker gets at once. A run that the worker cannot start soon is
-// better off in the queue, where the names take turns and other workers can get it.
+// Limits how many runs of one workflow a worker gets at once. A run that the worker cannot start
+// soon should stay in the queue, where workflows with different names take turns and other workers
+// can get the run. The limit follows the lines of runs at each step (step-line.ts).
 
 import { type Place, RUNS_INITIAL, RUNS_MIN, StepLine } from './step-line.ts';
 
-/** The line of the runs that have not sent their first checkpoint. */
+/** The key of the line for the runs that have not sent their first checkpoint. */
 export const STARTING_LINE = '';
-/** Further steps share one line. */
+/** Once an intake has this many lines, all further steps share one line. */
 const LINES_MAX = 32;
 const OTHER_STEPS = '*';
 const CUT_HOLDS_MS = 1_000;
 /**
- * After a cut (a lowering of the limit), runs that take longer than this get no ceiling, because it
- * would hold back new runs for twice their duration.
+ * After a cut (a lowering of the limit), the limit normally has a ceiling for a while. Workflows
+ * whose runs take longer than this get no ceiling, because the ceiling would hold back new runs for
+ * twice the duration of a run.
  */
 const CEILING_RUN_MS_MAX = 5_000;
 const IDLE_MS_MAX = 60_000;
@@ -28,7 +30,7 @@ interface Cut {
 }
 
 export class Intake {
-  /** The runs, including those that are only reserved or delivered. */
+  /** The number of runs, including those that are only reserved or delivered so far. */
   count = 0;
   #limit = RUNS_INITIAL;
   #usedAtMs = 0;
@@ -58,14 +60,15 @@ export class Intake {
   }
 
   /**
-   * Adjusts the limit. Call it at intervals long enough for new runs to reach the step that queues.
+   * Adjusts the limit. Call this at intervals that are long enough for new runs to reach the step
+   * at which they queue.
    */
   adjust(nowMs: number): void {
     if (this.count === 0) return;
     let limit = Math.max(this.#limit, 2 * this.count);
     for (const [key, line] of this.#lines) {
       const spare = line.adjust(nowMs);
-      // No step comes before the starting line, so it needs no damping.
+      // New runs enter the starting line at once, so a cut for that line needs no damping.
       if (spare < 0 && key !== STARTING_LINE)
         this.#cut = { line, endsPerMs: line.endsPerMs, atMs: nowMs, fit: line.length + spare };
       limit = Math.min(limit, this.count + spare);
@@ -75,8 +78,8 @@ export class Intake {
 
   /**
    * A run may take other steps before it reaches the step that queues. A change of the limit then
-   * shows only late in that step's line, so the limit would oscillate. After a cut, the limit therefore
-   * stays near that step's rate times a run's time without queueing (Little's law).
+   * shows only late in that step's line, so the limit would oscillate. After a cut, the limit
+   * therefore stays near that step's rate times a run's time without queueing (Little's law).
    */
   #damped(limit: number, nowMs: number): number {
     const cut = this.#cut;

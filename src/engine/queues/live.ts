@@ -10,18 +10,21 @@ import type { Worker } from './worker.ts';
 const QUEUES_SHOWN_MAX = 200;
 const ROWS_SHOWN_MAX = 20;
 
-/** Work that has had no worker for less time is normal, as while a worker restarts. */
+/**
+ * Work is reported as lacking a worker only after this long. A shorter wait is normal, for example
+ * while a worker restarts.
+ */
 const NO_WORKER_MS = 10_000;
 
 export interface LiveSources {
   readonly dispatcher: QueueDispatcher;
-  /** It holds the work of a queue that is paused or at its limit. */
+  /** The throttle holds back the work of a queue that is paused or at its limit. */
   readonly throttle: Pick<TargetThrottle, 'queues'>;
 }
 
 interface DueWork {
   count: number;
-  /** The oldest item's. */
+  /** The audience of the oldest item. */
   audience: Audience;
   sinceMs: number;
 }
@@ -43,7 +46,7 @@ export function liveQueuesOf(
   };
   for (const queue of dispatcher.queues.values()) {
     due.set(queue.name, new Map());
-    // A rejected workflow is in its backoff, so it is stuck and not due.
+    // A rejected workflow is in its backoff, so it counts as stuck and not as due work.
     for (const { audience, size, first } of queue.lists)
       if (audience.rejectedBy === undefined) count(audience, size, first?.sinceMs ?? nowMs);
   }
@@ -79,7 +82,7 @@ export function liveQueuesOf(
     });
 }
 
-/** Undefined: the transaction does not wait for a worker. */
+/** Describes the transaction's wait for a worker. Returns undefined if there is no such wait. */
 export function liveWaitOf(
   dispatcher: QueueDispatcher,
   gid: string,

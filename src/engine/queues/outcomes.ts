@@ -4,17 +4,22 @@ import type { CallOutcome } from '../targets/index.ts';
 import type { Answer } from './types.ts';
 import type { Delivery } from './worker.ts';
 
-/** The scheduler evaluates the transaction again at once, and counts no attempt. */
+/**
+ * After this outcome, the scheduler evaluates the transaction again at once, and counts no attempt.
+ */
 export const NOT_DELIVERED: CallOutcome = { kind: 'notSent', reason: 'lease' };
 
-/** Only a worker's barrier answers a check-back, so the answer needs no further proof. */
+/**
+ * The empty barrier receipt. A worker answers a check-back only from its barrier, so the answer
+ * needs no further proof that a barrier has handled the call.
+ */
 const RECEIPT = 'none';
 
 function isCheckBack({ reservation }: Delivery): boolean {
   return reservation.audience.kind === 'checkBack';
 }
 
-/** The committed state has made the delivery needless. */
+/** The outcome of a delivery that the committed state has made unnecessary. */
 export function outcomeWhenOver(delivery: Delivery, nowMs: number): CallOutcome {
   // A check-back's success would submit its message, so only an answer may give that outcome.
   if (delivery.sent === undefined || isCheckBack(delivery)) return NOT_DELIVERED;
@@ -34,7 +39,7 @@ export function outcomeOfTimeout(delivery: Delivery, nowMs: number): CallOutcome
   };
 }
 
-/** Undefined: the workflow is to be delivered again shortly. */
+/** Returns undefined if the item is a workflow that should be delivered again shortly. */
 export function outcomeOfAnswer(
   delivery: Delivery,
   { outcome, detail, isUndelivered }: Answer,

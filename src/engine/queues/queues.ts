@@ -57,7 +57,7 @@ interface QueuesDeps extends LiveSources {
 
 export class Queues {
   readonly #deps: QueuesDeps;
-  /** Each ends one poll's wait for the current leader. */
+  /** Each function ends the wait of one relayed request for the current leader's response. */
   readonly #interrupts = new Set<() => void>();
   #isStopped = false;
 
@@ -103,9 +103,10 @@ export class Queues {
     return response.kind === 'rejected' ? response : undefined;
   }
 
-  /** Undefined if no leader responds. */
+  /** Returns the leader's view of the queues, or undefined if no leader responds. */
   async live(name?: string): Promise<readonly LiveQueue[] | undefined> {
-    // No scheduler runs, so the leader would not respond.
+    // While the state is outdated, as before an upgrade is finalized, no scheduler runs, so the
+    // leader would not respond.
     if (this.#deps.admin.isOutdated) return [];
     return (await this.#deps.rpc.callLeader({ kind: 'queues', name })) as LiveQueue[] | undefined;
   }
@@ -116,7 +117,7 @@ export class Queues {
     return waits?.[0] as LiveWork | undefined;
   }
 
-  /** A follower has none. */
+  /** Returns the queues in this node's own dispatcher. A follower has no queues. */
   liveHere(name?: string): readonly LiveQueue[] {
     return liveQueuesOf(this.#deps, this.#deps.nowMs(), name);
   }
@@ -132,7 +133,10 @@ export class Queues {
     this.leadershipChanged();
   }
 
-  /** Spares the work of a disconnected worker the wait for its delivery's timeout. */
+  /**
+   * Returns the work of a disconnected worker to the leader, so that the work need not wait for the
+   * delivery timeout.
+   */
   async #giveBack(poll: Poll, work: readonly WorkItem[], actor: Actor): Promise<void> {
     const answers = work.map(
       ({ id, gid }) => ({ id, gid, outcome: 'busy', detail: '', isUndelivered: true }) as const,
@@ -174,7 +178,10 @@ export class Queues {
     return NO_WORK;
   }
 
-  /** The leader checks the credentials again, because the first node may have missed a revocation. */
+  /**
+   * The leader checks the credentials again, because the node that relayed the request may have
+   * missed a revocation.
+   */
   #rejectionOf(actor: Actor): LeaderResponse | undefined {
     if (!this.#deps.dispatcher.isLeading) return NOT_SERVING;
     return this.#isAuthorized(actor) ? undefined : REVOKED;

@@ -1,11 +1,15 @@
-// The workers that have rejected a workflow since its last progress, because their code does not fit
-// its journal. During its backoff, the workflow is offered to the others.
+// Records the workers that have rejected a workflow since its last progress, because their code
+// does not fit its journal. During its backoff, the workflow is offered to the other workers.
 
-/** Bounds the runs that one broken workflow costs a large fleet. */
+/**
+ * After this many rejections, a workflow is not offered during its backoff. That bounds the runs
+ * that one broken workflow costs a large fleet.
+ */
 const WORKERS_MAX = 100;
 /**
- * After each backoff so many workers are asked again, in case an operator has repaired the journal.
- * Asking all again would multiply the load of a broken workflow by the size of the fleet.
+ * After each backoff, this many of the rejecting workers are asked again, in case an operator has
+ * repaired the journal. Asking all of them would multiply the load of a broken workflow by the size
+ * of the fleet.
  */
 const FORGOTTEN_PER_BACKOFF = 4;
 
@@ -18,7 +22,10 @@ export class Rejections {
     this.#countMax = countMax;
   }
 
-  /** The workers to leave out, in ascending order. Undefined: the workflow awaits its backoff. */
+  /**
+   * Returns the serial numbers of the workers to leave out, in ascending order. Returns undefined
+   * if a limit is reached, so that the workflow must wait for the end of its backoff.
+   */
   of(gid: string): readonly number[] | undefined {
     const workers = this.#byGid.get(gid);
     if (workers === undefined) return this.#byGid.size < this.#countMax ? [] : undefined;

@@ -1,24 +1,28 @@
-// The runs of one worker that are at the same step, and how many of them fit there without queueing.
+// A line is the runs of one workflow that are at the same step on one worker. This file estimates
+// the line's `fit`: how many runs can be at that step before they queue for too long.
 //
-// The leader cannot see a worker's connection pool, but it sees how long each step takes. A step
-// that waits in a pool is late, and ends in the order in which it began. A step that waits for a slow
-// service takes as long however many run, or else overtakes others.
+// The leader cannot see a worker's connection pool, but it sees how long each step takes. Steps
+// that wait in a pool are late, and end in the order in which they began. Steps that wait for a
+// slow service take equally long however many of them run, or else overtake each other.
 //
 // Invariants
-//   LN1. `fit` falls only after many steps in a row were late and in order. So a service whose
-//        latency varies is not taken for a pool.
+//   LN1. `fit` falls only after many steps in a row were late and ended in order. So a service
+//        whose latency varies is not mistaken for a pool.
 //   LN2. While no step ends, `fit` grows. So steps that wait for each other all get to run.
-//   LN3. If fewer runs do not make a step quicker, its duration becomes the new normal.
-//   LN4. A few quick steps, such as cache hits, neither prevent nor undo that. And one that overtakes
-//        others does not set the normal duration.
+//   LN3. If fewer runs do not make a step quicker, its longer duration becomes the normal duration.
+//   LN4. A few quick steps, such as cache hits, neither prevent nor undo that rise of the normal
+//        duration. A step that overtakes others does not change the normal duration.
 
-/** The runs of one workflow that a worker always gets, and those that it gets at first. */
+/** The lower bound and the initial value of a worker's limit on the runs of one workflow. */
 export const RUNS_MIN = 8;
 export const RUNS_INITIAL = 32;
 
 /** A step may queue for this long, or for its own duration if that is longer. */
 const WAIT_MS = 250;
-/** A step that takes this long by itself is not limited, because its limit would grow too slowly. */
+/**
+ * A step that takes this long without queueing is not limited, because its limit would grow too
+ * slowly.
+ */
 const SLOW_MS = 2_000;
 const SILENCE_MS = 500;
 const LATE_STEPS = 16;
@@ -31,16 +35,18 @@ const SHORTCUT_FACTOR = 4;
 
 export interface Place {
   readonly line: StepLine;
-  /** Counts the runs that have entered the line. */
+  /** The run's sequence number among all runs that have entered the line. */
   readonly number: number;
-  /** The length of the line, with this run. */
+  /** The length of the line when this run entered, including this run. */
   readonly length: number;
-  /** The worker's runs of this workflow, at whichever step. */
+  /** How many runs of this workflow the worker had at that time, at all steps together. */
   readonly runCount: number;
   readonly sinceMs: number;
 }
 
-/** The steps that were late in a row. A step of ordinary length that is on time ends the series. */
+/**
+ * A series of consecutive late steps. A step of ordinary duration that is on time ends the series.
+ */
 class LateSteps {
   #count = 0;
   #fit = 0;
@@ -48,23 +54,26 @@ class LateSteps {
   #busiest = { runCount: 0, durationMs: 0, endMs: 0 };
   /** The greatest length of the line when one of these steps began. */
   lengthMax = 0;
-  /** The durations of those that fewer runs have not helped. */
+  /** The durations of the steps that were late although the worker had fewer runs (LN3). */
   readonly unhelpedMs: number[] = [];
 
   /**
-   * For a step that took a shortcut, such as a cache hit. It ends the count of late steps in a row, but
-   * says nothing of how long the other steps take (LN4).
+   * Call this for an unusually quick step, such as a cache hit. Such a step resets the count of
+   * consecutive late steps, but says nothing about how long the other steps take (LN4).
    */
   interrupt(): void {
     this.#count = 0;
   }
 
-  /** Returns the line's new fit after every `LATE_STEPS`. */
+  /**
+   * Records a late step. Returns the line's new `fit` after every `LATE_STEPS` late steps in a row.
+   */
   add({ length, runCount, sinceMs }: Place, durationMs: number, fit: number): number | undefined {
     const busiest = this.#busiest;
     const isAsSlow =
       2 * runCount <= busiest.runCount && durationMs >= busiest.durationMs / SAME_FACTOR;
-    // A stall delays all the steps that run during it alike, so only later ones are compared.
+    // A stall delays all steps that run during it equally, so only the steps that began after the
+    // end of `busiest` are compared with it.
     if (this.#count > 0 && sinceMs >= busiest.endMs && (isAsSlow || runCount <= RUNS_MIN))
       this.unhelpedMs.push(durationMs);
     if (runCount > busiest.runCount)
@@ -86,26 +95,33 @@ export class StepLine {
   #leftCount = 0;
   /** The normal duration, which is that of a step that has not queued. */
   #baseMs: number | undefined;
-  /** Whether it comes from LN3. */
+  /** Whether `#baseMs` was raised because the step itself has become slower (LN3). */
   #isBaseRaised = false;
   #meanMs: number | undefined;
-  /** From a cut until a step ends without queueing, or overtakes others. */
+  /**
+   * Set when late steps have reset `fit`. Cleared when a step ends without queueing, or overtakes
+   * other steps.
+   */
   #isQueued = false;
   #growsAtMs = 0;
-  /** A moving average, and the line's count when that was last updated. */
+  /**
+   * The moving average of the runs that leave per millisecond, with `#leftCount` and the time at
+   * its last update.
+   */
   #rate = { perMs: 0, leftCount: 0, atMs: Number.NEGATIVE_INFINITY };
   #late: LateSteps | undefined;
   /**
-   * What all workers know of the step. They may share a pool, in which one worker's steps queue behind
-   * those of the others from the start.
+   * The measurements that this step's lines at all workers share. The workers may share a pool, in
+   * which even a worker's first steps queue behind the steps of the other workers.
    */
   readonly #shared: { baseMs: number; endedAtMs: number };
 
   readonly #isStep: boolean;
 
   /**
-   * `peer` is the same line at another worker. Without `isStep`, the runs wait only for the worker to
-   * begin them, so a slow or silent line is no reason to send more.
+   * `peer` is the same step's line at another worker. If `isStep` is false, the runs wait only for
+   * the worker to begin them, so a line that is slow, or that no run leaves, is no reason to send
+   * more runs.
    */
   constructor(peer: StepLine | undefined, isStep: boolean) {
     this.#isStep = isStep;
@@ -142,7 +158,10 @@ export class StepLine {
     };
   }
 
-  /** `endMs` is undefined if the step has not ended, so that its duration says nothing. */
+  /**
+   * Removes a run from the line. `endMs` is undefined if the step's duration should not be
+   * measured, for example because the step has not ended.
+   */
   leave(place: Place, endMs: number | undefined): void {
     this.#leftCount += 1;
     if (endMs === undefined) return;
@@ -151,7 +170,8 @@ export class StepLine {
     this.#noteDuration(durationMs, hasOvertaken);
     this.#shared.endedAtMs = endMs;
     this.#awaitEnd(endMs);
-    // By Little's law, a line that is longer by this factor takes the allowed time.
+    // By Little's law, a step would take exactly the allowed time if the line's length were
+    // multiplied by this factor.
     const factor = this.#allowedMs / durationMs;
     if (factor < 1 && !hasOvertaken) {
       this.#noteLate(place, factor, durationMs);
@@ -165,19 +185,22 @@ export class StepLine {
     else this.#late = undefined;
   }
 
-  /** Call it at intervals. Returns how many more runs fit, which is negative if the line is too long. */
+  /**
+   * Call this at intervals. Returns how many more runs fit, which is negative if the line is too
+   * long.
+   */
   adjust(nowMs: number): number {
     this.#updateRate(nowMs);
     const { length } = this;
     if (length === 0 || (this.#isStep && this.baseMs >= SLOW_MS)) return Number.POSITIVE_INFINITY;
     if (this.#isStep && nowMs >= Math.max(this.#growsAtMs, this.#shared.endedAtMs + SILENCE_MS)) {
-      // If the step has been quick before, `fit` grows slowly: its database may only be stalled
-      // (LN2).
+      // No step has ended for a while, so `fit` grows (LN2). If this step has ended before, `fit`
+      // grows slowly, because the step's database may only be stalled.
       const added = this.#baseMs === undefined ? length : RUNS_INITIAL;
       this.#fit = Math.max(this.#fit, length + added);
       this.#growsAtMs = nowMs + SILENCE_MS;
     }
-    // Most runs are elsewhere, so this step is not what they wait for.
+    // A line that is less than half full is not what the runs wait for, so it sets no limit.
     return 2 * length < this.#fit ? Number.POSITIVE_INFINITY : this.#fit - length;
   }
 
@@ -199,7 +222,7 @@ export class StepLine {
     this.#growsAtMs = nowMs + Math.max(SILENCE_MS, this.#allowedMs);
   }
 
-  /** See LN4. */
+  /** Updates the mean duration and the normal duration, with the exceptions of LN4. */
   #noteDuration(durationMs: number, hasOvertaken: boolean): void {
     this.#meanMs = average(this.#meanMs ?? durationMs, durationMs, 1 / LATE_STEPS);
     this.#isBaseRaised &&= this.#meanMs >= this.baseMs / 2;

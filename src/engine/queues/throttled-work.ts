@@ -1,10 +1,14 @@
-// The items that had a worker, and now wait for their queue's pause or limit (targets/throttle.ts).
-// They hold no room of a worker, so only this record keeps the rest of the backlog from following
-// them, and from coming back whenever the workers are full.
+// The items that were assigned to a worker, and now wait because their queue is paused or at its
+// limit (targets/throttle.ts). They no longer reserve room at a worker. So without this record, the
+// rest of the backlog would follow them to the throttle, and would return to the dispatcher
+// whenever the workers are full.
 
 import type { Audience } from './wait-list.ts';
 
-/** Lets the backlog move on if the scheduler never evaluates an item, such as a damaged one. */
+/**
+ * Throttled items block their audience for at most this long, so that the backlog moves on if the
+ * scheduler never evaluates an item again, for example because the item is damaged.
+ */
 const BLOCK_MS = 5_000;
 
 interface Group {
@@ -26,7 +30,9 @@ export class ThrottledWork {
     return this.#byGid.size > 0 && this.#byGid.has(gid);
   }
 
-  /** Whether the waiters with this audience would only join others at the throttle. */
+  /**
+   * Whether a waiter with this audience, if it were woken, would only join others at the throttle.
+   */
   blocks(audience: Audience, nowMs: number): boolean {
     if (this.#byGid.size === 0) return false;
     return (this.#byAudience.get(keyOf(audience))?.blocksUntilMs ?? nowMs) > nowMs;
@@ -42,7 +48,7 @@ export class ThrottledWork {
     this.#byGid.set(gid, group);
   }
 
-  /** Returns the item's audience, if the item was its last. */
+  /** Returns the item's audience if no other throttled item has that audience. */
   delete(gid: string): Audience | undefined {
     const group = this.#byGid.size === 0 ? undefined : this.#byGid.get(gid);
     if (group === undefined) return undefined;

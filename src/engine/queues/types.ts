@@ -4,20 +4,20 @@
 import type { AnswerOutcome } from '../../contract/queue-protocol.ts';
 
 /**
- * The longest that a poll stays open. It is short, so that a worker soon notices a lost response, and
- * the poll of a dead worker has ended before its work is delivered again.
+ * The longest time that a poll stays open. The time is short, so that a worker soon notices a lost
+ * response, and so that a dead worker's poll has ended before its work is delivered again.
  */
 export const POLL_WAIT_MS = 3_000;
-/** A workflow that no run has taken by then is delivered again. */
+/** A delivered workflow is delivered again if no run has taken its lease within this time. */
 export const DELIVERY_TIMEOUT_MS = 3_000;
 
 export interface Poll {
   readonly queue: string;
   /** The random id of the worker's instance. */
   readonly worker: string;
-  /** For operators, such as the host and the process id. */
+  /** Describes the worker to operators, for example by its host and process id. */
   readonly label: string;
-  /** Counts the worker's polls. */
+  /** The sequence number of this poll among the worker's polls. */
   readonly seq: number;
   readonly workflows: readonly string[];
   readonly barriers: readonly string[];
@@ -26,12 +26,12 @@ export interface Poll {
   readonly isLeaving: boolean;
 }
 
-/** The token that polls. */
+/** The identity of the token with which a worker polls. */
 export interface Poller {
   readonly name: string;
-  /** The queue's name begins with it. */
+  /** The token's gid prefix. The queue's name begins with this prefix. */
   readonly gidPrefix?: string | undefined;
-  /** Asked before work is sent, because a token can be revoked while its poll is open. */
+  /** Is called before work is sent, because a token can be revoked while its poll is open. */
   readonly isAuthorized?: (() => boolean) | undefined;
 }
 
@@ -53,15 +53,15 @@ export interface Answer {
   readonly gid: string;
   readonly outcome: AnswerOutcome;
   readonly detail: string;
-  /** Set by a node, whose worker has disconnected before it got the item. */
+  /** Set by the node that relayed the poll, if the worker disconnected before it got the item. */
   readonly isUndelivered?: true;
 }
 
-/** The due work of one type. */
+/** The due items of one workflow name, or of one barrier. */
 export interface LiveWork extends WorkType {
   readonly count: number;
   readonly oldestWaitMs: number;
-  /** The workers that may take the oldest item. */
+  /** The number of workers that may take the oldest item. */
   readonly workerCount: number;
 }
 

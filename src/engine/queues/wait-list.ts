@@ -1,4 +1,5 @@
-// The gids that wait for a worker, oldest first: a doubly linked list, from which any gid can leave.
+// The gids that wait for a worker, oldest first: a doubly linked list, from which any gid can
+// leave.
 
 import type { Isolation } from '../patterns/index.ts';
 import type { WorkType } from './types.ts';
@@ -12,7 +13,7 @@ export interface Waiter {
   next: Waiter | undefined;
 }
 
-/** Who may take an item. */
+/** The properties of an item that decide which workers may take it. */
 export interface Audience extends WorkType {
   readonly queue: string;
   /**
@@ -20,10 +21,15 @@ export interface Audience extends WorkType {
    * prefix of that name, so the worker may use the gid if its prefix is no longer than this.
    */
   readonly sharedLength: number;
-  /** What the worker runs. It differs from `name` for a slice, which needs its items' workflow. */
+  /**
+   * The name of the workflow that the worker runs. It differs from `name` only for a slice of a
+   * fan-out, where `name` is the workflow of the slice's items. The worker must know both.
+   */
   readonly workflow: string;
   readonly isolation: Isolation | undefined;
-  /** Set during the backoff of a rejected workflow: the serial numbers of the workers to leave out. */
+  /**
+   * Set during the backoff of a rejected workflow: the serial numbers of the workers to leave out.
+   */
   readonly rejectedBy: readonly number[] | undefined;
 }
 
@@ -55,7 +61,10 @@ export class WaitList {
   readonly audience: Audience;
   #first: Waiter | undefined;
   #last: Waiter | undefined;
-  /** The first of those that were added at the end. Any before it have come back. */
+  /**
+   * The first waiter that was added at the end of the list. Any waiters before it are older items
+   * that have come back (see `add`).
+   */
   #firstAppended: Waiter | undefined;
   #size = 0;
 
@@ -71,7 +80,7 @@ export class WaitList {
     return this.#first;
   }
 
-  /** Items that come back, as after a lost response, go before the newer ones that have waited. */
+  /** An item that comes back, for example after a lost response, goes before the newer waiters. */
   add(gid: string, sinceMs: number): Waiter {
     const newer = this.#firstAppended;
     const next = newer !== undefined && sinceMs < newer.sinceMs ? newer : undefined;

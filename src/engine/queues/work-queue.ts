@@ -8,18 +8,21 @@ import type { Worker } from './worker.ts';
 /** The waiters of one workflow's name, or of one barrier. */
 interface WaitingType {
   readonly lists: WaitList[];
-  /** When it was served last, as a count of the items that the queue has handed out. */
+  /** When this type was last served, as a count of the items that the queue has handed out. */
   turn: number;
 }
 
-/** Rejected workflows differ in the workers that they leave out, and a poll looks at each list. */
+/**
+ * Rejected workflows need a separate list for each set of workers that they leave out. The number
+ * of lists is limited because a poll looks at each list.
+ */
 const LISTS_PER_TYPE_MAX = 256;
 
 type AudienceTest = (audience: Audience) => boolean;
 
 export class WorkQueue {
   readonly name: string;
-  /** By token and id, in round-robin order. */
+  /** The workers by token and worker id, in round-robin order. */
   readonly workers = new Map<string, Worker>();
   readonly #types: Readonly<Record<WorkType['kind'], Map<string, WaitingType>>> = {
     workflow: new Map(),
@@ -76,7 +79,10 @@ export class WorkQueue {
     if (lists.length === 0) types.delete(list.audience.name);
   }
 
-  /** Workers take turns. One that is between two polls gets an item only if no open poll can. */
+  /**
+   * Picks a worker in round-robin order. A worker that is between two polls gets the item only if
+   * no worker with an open poll can take it.
+   */
   workerFor(audience: Audience): Worker | undefined {
     if (audience.rejectedBy !== undefined) return this.#newestFor(audience);
     let betweenPolls: Worker | undefined;
@@ -93,8 +99,9 @@ export class WorkQueue {
   }
 
   /**
-   * The waiters that the worker may take. Their types take turns, so that a checkout does not wait
-   * behind a batch. The caller deletes each waiter before it asks for the next.
+   * Yields the waiters that the worker may take. Their types take turns, so that a single workflow,
+   * such as a checkout, does not wait behind a batch of another workflow. The caller must delete
+   * each waiter before it asks for the next.
    */
   *waitersFor(worker: Worker, isThrottled: AudienceTest): Generator<Waiter, void, undefined> {
     if (this.#waitingCount === 0) return;
@@ -119,7 +126,10 @@ export class WorkQueue {
     }
   }
 
-  /** A culprit comes after the other suspects, which its crash would delay once more. */
+  /**
+   * A workflow that is known to crash workers (a culprit) waits until the other suspects have been
+   * served, because its next crash would delay them again.
+   */
   #accepts(worker: Worker, audience: Audience): boolean {
     if (!worker.mayTake(audience) || !worker.load.hasRoomFor(audience)) return false;
     if (audience.isolation !== 'culprit') return true;
@@ -138,7 +148,8 @@ export class WorkQueue {
 
   #newList(audience: Audience): WaitList {
     const types = this.#types[audience.kind];
-    // A new type goes last, or types that keep emptying would starve the others.
+    // A new type gets the last turn. Otherwise a type that is often emptied and created again would
+    // starve the other types.
     const type = types.get(audience.name) ?? { lists: [], turn: this.#turn + 0.5 };
     const list = new WaitList(audience);
     type.lists.push(list);

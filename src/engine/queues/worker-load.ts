@@ -1,5 +1,6 @@
-// The workflows that a worker has from its queue, from their reservation until their run ends. They
-// decide which further ones it gets. Runs that the worker begins by itself are not among them.
+// The workflows that a queue has assigned to one worker, from their reservation until their run
+// ends. They decide which further workflows the worker gets. Runs that the worker begins by itself
+// are not counted.
 
 import { type Isolation, isolationOfLiveRun, leaseHolder, leaseMsOf } from '../patterns/index.ts';
 import { lacksPermit, type Transaction } from '../transaction/index.ts';
@@ -8,8 +9,8 @@ import type { Place } from './step-line.ts';
 import type { Audience } from './wait-list.ts';
 
 /**
- * The size of a group of workflows that are suspected of crashing workers. The square root of a
- * full worker's runs finds the culprit in the fewest crashes.
+ * How many workflows that are suspected of crashing workers may share a worker as a group. The
+ * square root of the number of runs on a full worker finds the culprit in the fewest crashes.
  */
 const GROUP_SIZE = 32;
 const STARTING = { key: STARTING_LINE, row: -1 };
@@ -22,11 +23,14 @@ export interface Claim {
   readonly audience: Audience;
   readonly intake: Intake;
   suspicion: Suspicion;
-  /** Set once the run has the lease. */
+  /** The id of the run, which is set once the run has the lease. */
   run: string | undefined;
   /** When that lease expires, on the dispatcher's clock. */
   endsAtMs: number;
-  /** `isPartial`: the step began earlier, beside another, so its time in the line says nothing. */
+  /**
+   * The run's current step. `isPartial` means that the step began before it entered the line, in
+   * parallel with another step, so its time in the line is not its duration.
+   */
   step: { readonly row: number; readonly place: Place; readonly isPartial?: boolean } | undefined;
 }
 
@@ -49,7 +53,7 @@ export class WorkerLoad {
     return !isFull && this.mayHost(audience);
   }
 
-  /** Whether the workflow would be as isolated here as it must be. */
+  /** Whether the workflow would be isolated enough from this worker's other crash suspects. */
   mayHost({ isolation }: Audience): boolean {
     if (isolation === undefined || isolation === 'recovering') return true;
     const { recovering, group, alone, culprit } = this.#suspects;
@@ -82,7 +86,9 @@ export class WorkerLoad {
     this.#suspect(claim, undefined);
   }
 
-  /** Follows the run of a delivered workflow. Returns false if that run has ended. */
+  /**
+   * Updates the claim from the state of its delivered workflow. Returns false if the run has ended.
+   */
   follow(claim: Claim, workflow: Transaction, nowMs: number): boolean {
     const holder = leaseHolder(workflow);
     claim.run ??= holder;
@@ -93,7 +99,7 @@ export class WorkerLoad {
     return isLive;
   }
 
-  /** Call it at intervals. */
+  /** Adjusts the limit of each intake, and forgets idle intakes. Call this at intervals. */
   adjust(nowMs: number): void {
     for (const [name, intake] of this.#intakes) {
       if (intake.isForgotten(nowMs)) this.#intakes.delete(name);
@@ -130,7 +136,10 @@ function moveOn(claim: Claim, workflow: Transaction, isLive: boolean, nowMs: num
   claim.step = { row, place: claim.intake.enter(key, nowMs), isPartial };
 }
 
-/** A step that waits for its retry, or for a limit of its service, is not running. */
+/**
+ * Returns the row of the latest running step. A step that waits for its retry, or for a limit of
+ * its service, is not running.
+ */
 function latestOpenStep({ definition, state }: Transaction): number | undefined {
   const row = state.branches.findLastIndex(
     (progress, at) =>

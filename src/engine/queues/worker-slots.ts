@@ -1,5 +1,6 @@
-// Bounds the memory that the leader keeps for workers. A token may take a slot only while it holds
-// fewer than remain free, so that no token can lock the others out.
+// Bounds the memory that the leader keeps for workers. Each worker takes one or more slots, by the
+// number of names in its poll. A token may take a slot only while it holds fewer slots than remain
+// free, so that no token can lock the others out.
 
 import type { Poll } from './types.ts';
 
@@ -19,7 +20,10 @@ export class WorkerSlots {
     return this.#total;
   }
 
-  /** Replaces a worker's earlier poll by its next. Returns false, and changes nothing, at the limit. */
+  /**
+   * Replaces the slots of a worker's earlier poll by those of its next poll. Returns false, and
+   * changes nothing, if the token would exceed its limit.
+   */
   replace(token: string, earlier: Poll | undefined, next: Poll | undefined): boolean {
     const added = slotsOf(next) - slotsOf(earlier);
     if (added === 0) return true;

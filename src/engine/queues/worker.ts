@@ -18,7 +18,7 @@ export interface Reservation {
 /** The scheduler's side of a call that goes through a queue. */
 export interface QueueCall {
   readonly request: BranchCall;
-  /** As for `ParticipantCaller.call`. */
+  /** Whether the call is still wanted and this node may send it, as in `ParticipantCaller.call`. */
   readonly mayWrite: () => boolean;
   /** Whether the committed state has made the call needless, as when a run has taken the lease. */
   readonly isOver: () => boolean;
@@ -34,12 +34,12 @@ export interface Delivery extends QueueCall {
 
 export class Worker {
   readonly token: string;
-  /** Counts the workers in the order of their first polls. */
+  /** The worker's sequence number. Workers are numbered in the order of their first polls. */
   readonly serial: number;
   readonly load: WorkerLoad;
   /** Whether the credentials of the open poll are still valid. */
   isAuthorized: Poller['isAuthorized'];
-  /** The last poll, which says what the worker knows. */
+  /** The last poll, which names the workflows and barriers that the worker knows. */
   poll: Poll;
   /** Responds to the open poll. */
   respond: ((work: readonly WorkItem[]) => void) | undefined;
@@ -62,7 +62,7 @@ export class Worker {
     this.#prefixLength = gidPrefix.length;
   }
 
-  /** How many more items may be assigned to it. */
+  /** How many more items may be assigned to this worker. */
   get free(): number {
     return Math.min(this.room, 2 * WORK_PER_POLL_MAX) - this.reservedCount - this.outbox.size;
   }
