@@ -1,18 +1,21 @@
 // The leader's command that decides the due occurrences of schedules, and creates their runs. Time
-// zones differ between nodes, so the leader computes the times (task.ts), and this checks them. Pure.
+// zone data can differ between nodes, so the leader computes the times (task.ts), and this command
+// only checks them. Pure.
 //
 // Invariants
-//   OQ1. One command moves a schedule's cursor past an occurrence and creates its run. A step counts
-//        only if it begins at the cursor. So an occurrence starts once, whichever leaders propose it.
+//   OQ1. One command both moves a schedule's cursor past an occurrence and creates its run. A step
+//        is applied only if it begins at the cursor. So an occurrence starts once, even if several
+//        leaders propose it.
 //   OQ2. The cursor passes an occurrence only with a run, or with a record of why it has none.
 //   OQ3. No occurrence starts before its time by the wall clocks. A schedule starts at most one run
 //        in `START_INTERVAL_MS`, so an outage or a jump of the clocks causes no burst.
-//   OQ4. What the cluster that a backup came from may have started is never started unasked.
-//   OQ5. A run is a request of the schedule's owner, and none starts once its token is revoked.
+//   OQ4. After a restore, a run that the old cluster may have started starts only on request.
+//   OQ5. A run is a request of the schedule's owner. No run starts once that token is revoked.
 //   OQ10. A schedule from a backup starts no occurrence until it is resumed.
 //   OQ17. Occurrences and queued runs take turns, so that neither can starve the other.
-//   OQ19. A backfill's repeat starts only if the run before it still counts as rolled back. A restart
-//        is rejected once the repeat has started, so an occurrence gets only one of the two.
+//   OQ19. A backfill repeats a rolled-back run only if that run still counts as rolled back. An
+//         operator's restart of that run is rejected once the repeat has started. So an occurrence
+//         gets either the repeat or the restart, and never both.
 
 import { adminCommand } from '../../engine/admin/index.ts';
 import type { AdminOutcome } from '../../engine/commands/index.ts';
@@ -52,9 +55,12 @@ const DAY_MS = 86_400_000;
 const START_INTERVAL_MS = 100;
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 60_000;
-/** A run that an operator discards wakes nobody, so a waiting schedule also looks this often. */
+/**
+ * A waiting schedule is checked at least this often, because nothing wakes it when an operator
+ * discards the run that it waits for.
+ */
 const WAIT_MS_MAX = 3_600_000;
-/** A run of this age stalls its schedule if it holds up a later one. */
+/** A schedule counts as stalled if a run of this age holds up a later run. */
 const OVERDUE_MS = 3_600_000;
 
 export const RESTORED = 'the cluster was restored, and the old one may have started it';
@@ -66,7 +72,10 @@ const KEY_IS_HELD = 'another transaction held its concurrency key';
 const NOT_ROLLED_BACK = 'the run that it repeats has since been restarted or forgotten';
 const TOO_SOON = 'the times changed, and the last run may have covered its period';
 
-/** `count` occurrences lie after `fromMs` and up to `throughMs`, and `nextMs` follows them. */
+/**
+ * The leader's proposal to advance one schedule. `count` occurrences lie after `fromMs` and up to
+ * `throughMs`, and `nextMs` is the occurrence that follows them.
+ */
 export interface Step {
   readonly id: string;
   readonly revision: number;
@@ -75,15 +84,18 @@ export interface Step {
   readonly count: number;
   readonly nextMs: number;
   readonly nextLocal?: LocalTime | undefined;
-  /** The leader's rules for the zone are not those by which the first occurrence was computed. */
+  /** The step's first occurrence was computed under other time zone rules than the leader's. */
   readonly hasOtherRules?: boolean;
-  /** For a schedule without `nextMs`. */
+  /** Where the schedule begins. Set only if the schedule has no `nextMs` yet. */
   readonly transition?: Transition | undefined;
   /** An error has kept the leader from computing or executing the step. */
   readonly fault?: string | undefined;
 }
 
-/** The occurrences up to `throughMs` get no run. Without `outcome`, they were recorded before. */
+/**
+ * The occurrences up to `throughMs` get no run. `outcome` is absent if their outcome is already
+ * recorded.
+ */
 interface Omission {
   readonly throughMs: number;
   readonly outcome?: Exclude<Outcome, 'started'>;
@@ -91,7 +103,7 @@ interface Omission {
   readonly isInDoubt?: boolean;
 }
 
-/** What a decision depends on, beside the schedule. */
+/** The time and the facts about the last restore, which a decision needs besides the schedule. */
 export interface Present {
   readonly nowMs: number;
   readonly restoredMs: number;
@@ -104,14 +116,18 @@ interface Turn extends Present {
 }
 
 /**
- * The last time at which an occurrence can start. One that a change has moved into the past is late
- * only from that change, unless a window of less than a day says that the hour matters.
+ * The last time at which an occurrence can start. If a change of the times has moved the occurrence
+ * into the past, its catch-up window counts from that change. A window of less than a day always
+ * counts from the occurrence, because such a window shows that the time of day matters.
  */
 function deadlineOf({ catchupWindowMs, changedMs }: Schedule, scheduledMs: number): number {
   return Math.max(scheduledMs, catchupWindowMs < DAY_MS ? 0 : changedMs) + catchupWindowMs;
 }
 
-/** Why the due occurrence at `headMs` gets no run, whatever the last run does. */
+/**
+ * Returns why the due occurrence at `headMs` gets no run, whether or not the last run has ended.
+ * Returns undefined if the occurrence may start.
+ */
 export function omissionOf(
   schedule: Schedule,
   headMs: number,
@@ -129,7 +145,7 @@ export function omissionOf(
     return { throughMs: Math.min(skip.throughMs, nowMs), outcome: skip.outcome, reason };
   }
   if (paused !== null) return { throughMs: nowMs, outcome: 'paused' };
-  // As `missed`, it alerts.
+  // The outcome is `missed` and not `paused`, so that it raises an alert.
   if (isPausedByRestore(schedule, restoreIndex))
     return { throughMs: nowMs, outcome: 'missed', reason: NOT_RESUMED };
   if (nowMs <= deadlineOf(schedule, headMs)) return undefined;
@@ -138,7 +154,7 @@ export function omissionOf(
   return { throughMs, outcome: 'missed', reason };
 }
 
-/** Returns the number of steps that it has looked at, which the command's budget limits. */
+/** Returns the number of steps that were examined. The command stops when its budget is spent. */
 export const advanceSchedules = adminCommand({
   name: 'advanceSchedules',
   needs: 'cluster:admin',
@@ -183,7 +199,8 @@ function advanced(turn: Turn, schedule: Schedule, step: Step): Schedule {
   if (headMs > turn.nowMs)
     return queued === undefined ? settled(turn, schedule) : dequeued(turn, schedule, queued);
   const omission = omissionOf(schedule, headMs, turn);
-  // The leader has planned for an earlier time or state, and plans again.
+  // The leader computed this step for an earlier time or state. The schedule stays due, so that the
+  // leader computes a new step.
   if (step.count === 0 || step.throughMs > (omission?.throughMs ?? headMs))
     return { ...schedule, dueMs: headMs };
   if (omission !== undefined) return omitted(turn, schedule, step, omission);
@@ -204,7 +221,8 @@ function decided(turn: Turn, schedule: Schedule, step: Step): Schedule {
   if (overlap === 'cancel_other' && step.nextMs <= nowMs)
     return omit('skipped', 'a later occurrence was due');
   if (run !== null && isBusy(turn, schedule)) {
-    // A backfill or a trigger must not cost an occurrence, nor be cancelled by one.
+    // An occurrence is not skipped for the run of a backfill or a trigger, nor does it cancel that
+    // run.
     if (overlap === 'skip' && !run.isQueued) return behindRun(turn, omit('skipped', OVERLAPS));
     if (overlap === 'cancel_other' && !run.isQueued) cancelRun(context, schedule, run.gid);
     return waiting(turn, schedule, deadlineOf(schedule, scheduledMs) + 1);
@@ -255,7 +273,10 @@ function dequeued(turn: Turn, schedule: Schedule, queued: QueuedRun): Schedule {
   return started(turn, moved, { gid, isQueued: true }, scheduledMs);
 }
 
-/** With `allow_all` too, at most one run waits for a concurrency key, so that none pile up there. */
+/**
+ * Whether the next run must wait for the last run. With `allow_all`, it waits only while the last
+ * run waits for a concurrency key, so that runs do not pile up behind that key.
+ */
 function isBusy({ context }: Turn, { overlap, run }: Schedule): boolean {
   if (run === null) return false;
   const allowsAll = overlap === 'allow_all';
@@ -311,7 +332,7 @@ function settled({ nowMs }: Turn, schedule: Schedule): Schedule {
   return { ...schedule, isWaiting: false, problem: null, dueMs };
 }
 
-/** The end of the last run wakes the schedule (runs.ts). */
+/** Makes the schedule wait for its last run. The end of that run wakes the schedule (runs.ts). */
 function waiting(turn: Turn, schedule: Schedule, untilMs: number): Schedule {
   const { nowMs } = turn;
   const overdueMs = (schedule.run?.startedMs ?? 0) + OVERDUE_MS;
@@ -319,14 +340,19 @@ function waiting(turn: Turn, schedule: Schedule, untilMs: number): Schedule {
   return { ...behindRun(turn, schedule), isWaiting: true, problem: null, dueMs };
 }
 
-/** The last run has held up a later one. */
+/**
+ * Call this when the last run has held up a later run. Marks the last run as overdue if it is old.
+ */
 function behindRun({ nowMs }: Turn, schedule: Schedule): Schedule {
   const { run } = schedule;
   const isOverdue = run !== null && nowMs - run.startedMs >= OVERDUE_MS;
   return isOverdue ? { ...schedule, run: { ...run, isOverdue } } : schedule;
 }
 
-/** Waits as long as the problem has lasted, which is an exponential backoff. */
+/**
+ * Records the problem, and retries after as long as the problem has lasted so far, which is an
+ * exponential backoff.
+ */
 function blocked({ nowMs }: Turn, schedule: Schedule, message: string): Schedule {
   const sinceMs = schedule.problem?.sinceMs ?? nowMs;
   const delayMs = Math.min(Math.max(nowMs - sinceMs, RETRY_MS_MIN), RETRY_MS_MAX);

@@ -1,4 +1,5 @@
-// The occurrences that a declaration leaves out or starts at once, for its response.
+// Lists the occurrences that a declaration leaves out or starts at once, so that the response to
+// the declaration can name them.
 
 import type { ResponseOf } from '../../contract/index.ts';
 import { omissionOf, type Present } from './advance.ts';
@@ -15,7 +16,7 @@ function dueTimesOf({ spec, nextMs }: Schedule, nowMs: number): readonly number[
   try {
     return occurrencesFrom(spec, nextMs, nowMs, NAMED_MAX).slice(0, -1);
   } catch {
-    // A schedule whose zone this node lacks must still be able to get other times.
+    // The times of a schedule must be changeable even if this node does not know its time zone.
     return [nextMs];
   }
 }

@@ -1,7 +1,10 @@
-// The cron expressions and zones that people or other schedulers read in another way. Only a new one
-// is checked, so a stored schedule keeps its meaning. Pure.
+// Finds the cron expressions and time zones that people or other schedulers read differently from
+// Assent. Only a new expression or zone is checked, so a stored schedule keeps its meaning. Pure.
 
-/** The IANA names of three letters. Node.js takes others too, such as BST for Dhaka. */
+/**
+ * The IANA zone names that have three letters. Node.js also accepts other abbreviations, such as
+ * BST, which it reads as Dhaka.
+ */
 const SHORT_ZONES = /^(?:UTC|UCT|GMT|CET|EET|MET|WET|EST|MST|HST|PRC|ROC|ROK)$/i;
 const FIELD_MAXIMA = [59, 23, 31, 12, 6];
 
@@ -40,7 +43,7 @@ export function ambiguityOfZone(timeZone: string): string | undefined {
   return `timeZone ${JSON.stringify(timeZone)} is ambiguous, because countries share abbreviations. Use an IANA name such as Europe/London, America/Chicago or Asia/Shanghai`;
 }
 
-/** For the forms that have one meaning, which often surprises. */
+/** Warns of expressions and zones whose meaning is unambiguous, but often surprises people. */
 export function warningsOfTimes(cron: string, timeZone: string): readonly string[] {
   const [, sign, hours] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(timeZone) ?? [];
   return [

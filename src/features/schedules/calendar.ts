@@ -1,5 +1,5 @@
-// The times of a schedule's occurrences. It depends on this node's time zone data, so the state
-// machine never calls it.
+// Computes the times of a schedule's occurrences. The results depend on this node's time zone data,
+// so the state machine never calls this module.
 
 import { createRequire } from 'node:module';
 import type * as Croner from 'croner';
@@ -10,9 +10,9 @@ import type { Spec } from './schedule.ts';
 
 /** The time of the next occurrence if there is none. */
 const NEVER_MS = OPERATOR_DUE_MS;
-/** A parsed expression takes 80 KB. */
+/** The cache is small because a parsed expression takes 80 KB. */
 const CACHED_MAX = 128;
-/** Counting the occurrences of a cron expression takes a computation for each. */
+/** The count of a cron expression's occurrences stops here, because each must be computed. */
 const COUNTED_MAX = 100;
 /** No zone changes its offset and back within this time. */
 const STEADY_MS = 7 * 86_400_000;
@@ -22,11 +22,11 @@ const QUARTZ_HINT =
 /** A parsed expression and its last result, which the schedules that are due together share. */
 interface Parsed {
   readonly cron: Croner.Cron;
-  /** Neither its minute nor its hour has a wildcard or a step. */
+  /** Whether neither the minute nor the hour of the expression has a wildcard or a step. */
   readonly isFixed: boolean;
   /** Only for a zone other than UTC. */
   readonly offsetAt: OffsetAt | undefined;
-  /** The expression on a clock without a zone. Parsed when needed. */
+  /** The same expression in UTC, for computing local times without offsets. Parsed when needed. */
   wallCron?: Croner.Cron;
   afterMs?: number;
   nextMs?: number;
@@ -45,7 +45,10 @@ function parse(expression: string, zone: string): Croner.Cron {
   return new Cron(expression, { ...place, mode: '5-part', fixedTimeRule: 'no-wildcard' });
 }
 
-/** The library moves a skipped time to the end of its gap, unless that is on the next date. */
+/**
+ * Returns the next occurrence. The cron library moves a local time that daylight saving skips to
+ * the end of the skipped span, unless that end is on the next date. This covers that case too.
+ */
 function nextOf(parsed: Parsed, expression: string, timeMs: number): number {
   const { cron, isFixed, offsetAt } = parsed;
   const nextMs = cron.nextRun(new Date(timeMs))?.getTime() ?? NEVER_MS;
@@ -84,7 +87,10 @@ export function occurrenceAfter(spec: Spec, timeMs: number): number {
   return parsed.nextMs;
 }
 
-/** Undefined for an interval and for UTC, which have no rules that could change. */
+/**
+ * Returns the offsets of the spec's zone. Returns undefined for an interval and for UTC, which have
+ * no rules that could change.
+ */
 export function offsetsOfSpec(spec: Spec): OffsetAt | undefined {
   return 'cron' in spec ? parsedOf(spec.cron, spec.timeZone).offsetAt : undefined;
 }
@@ -98,7 +104,10 @@ export function isOccurrence(spec: Spec, timeMs: number): boolean {
   return occurrenceAfter(spec, timeMs - 1) === timeMs;
 }
 
-/** Up to `countMax` occurrences from `firstMs`, which is one, through `throughMs`, and the next. */
+/**
+ * Returns up to `countMax` occurrences from `firstMs` through `throughMs`, followed by the next
+ * occurrence. `firstMs` must be an occurrence.
+ */
 export function occurrencesFrom(
   spec: Spec,
   firstMs: number,
@@ -114,7 +123,10 @@ export function occurrencesFrom(
   return times;
 }
 
-/** Counts the occurrences from `firstMs` through `throughMs`: of a cron expression, at most 100. */
+/**
+ * Counts the occurrences from `firstMs` through `throughMs`. For a cron expression, the count stops
+ * at 100.
+ */
 export function countOccurrences(spec: Spec, firstMs: number, throughMs: number): number {
   if ('everyMs' in spec) return Math.floor((throughMs - firstMs) / spec.everyMs) + 1;
   return firstMs === throughMs

@@ -14,7 +14,10 @@ export function offsetsOf(timeZone: string): OffsetAt {
   };
 }
 
-/** The instant at which the gap ends that holds the wall-clock time, or undefined if it exists. */
+/**
+ * If the zone skips the wall-clock time `wallMs`, returns the instant at which the skipped span
+ * ends. Returns undefined if that wall-clock time exists.
+ */
 export function endOfGap(offsetAt: OffsetAt, wallMs: number): number | undefined {
   const [before, after] = [offsetAt(wallMs - DAY_MS), offsetAt(wallMs + DAY_MS)];
   let [earlyMs, lateMs] = [wallMs - after, wallMs - before];

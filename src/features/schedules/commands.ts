@@ -1,9 +1,11 @@
-// The admin commands with which services and operators change schedules. None creates a run: a
-// backfill and a trigger only queue theirs for the leader (advance.ts).
+// The admin commands with which services and operators change schedules. None of them creates a
+// run: a backfill and a trigger only queue their runs, which the leader then starts (advance.ts).
 //
 // Invariants
-//   OQ6. Declaring what is stored changes nothing, and no declaration ends a pause.
-//   OQ7. A backfill starts no occurrence whose run stands, and one in doubt only if it says so.
+//   OQ6. A declaration that equals the stored schedule changes nothing. No declaration ends a
+//        pause.
+//   OQ7. A backfill starts no occurrence that has a run which was not fully rolled back. It starts
+//        an occurrence in doubt only if the request asks for that.
 
 import type { AdminCommand } from '../../engine/admin/index.ts';
 import {
@@ -77,7 +79,7 @@ export interface Declaration
     'id' | 'version' | 'spec' | 'overlap' | 'catchupWindowMs' | 'type' | 'name' | 'hasStableGids'
   > {
   readonly template: Template;
-  /** These two count only for a new schedule. */
+  /** `keySeed` and `isPaused` are used only if the schedule is new. */
   readonly keySeed: string;
   readonly isPaused: boolean;
 }
@@ -88,22 +90,22 @@ export type BackfillState = 'queued' | 'ran' | 'in_doubt' | 'forgotten' | 'pendi
 
 interface Trigger extends ById, Pick<QueuedRun, 'retentionMs'> {
   readonly requestId: string;
-  /** That of `requestId`, unless the caller has drawn it at random. */
+  /** The hash of `requestId`. Absent if the caller has generated that id at random. */
   readonly hash?: string | undefined;
 }
 
 export interface Backfill extends ById, Pick<QueuedRun, 'retentionMs'> {
-  /** The gaps up to this time were recorded by other rules of the zone. */
+  /** The gaps up to this time were recorded under other time zone rules (zone-rules.ts). */
   readonly otherRulesMs?: number;
   /** The new gids of the occurrences that were rolled back and are to run again, by their times. */
   readonly repeats?: Readonly<Record<number, string>>;
   readonly spec: Spec;
-  /** The occurrences of `spec`, and the one that follows them. */
+  /** The occurrences of `spec` in the requested range, followed by the next occurrence. */
   readonly times: readonly number[];
   readonly includesInDoubt: boolean;
 }
 
-/** A token with a gid prefix sees only the schedules whose ids have it. */
+/** A token with a gid prefix sees only the schedules whose ids begin with that prefix. */
 export function visibleSchedule(
   state: ReadableState,
   actor: Actor,
@@ -112,7 +114,10 @@ export function visibleSchedule(
   return isAllowedGid(actor, id) ? scheduleOf(state, id) : undefined;
 }
 
-/** A service's requests are not audited, because it could push all other records out of the log. */
+/**
+ * Adds an audit event only for an operator, because a service's requests could push all other
+ * records out of the audit log.
+ */
 function done<Result>(
   { actor }: ScheduleContext,
   result: Result,
@@ -207,8 +212,8 @@ function withoutQueue(
 }
 
 /**
- * The leader drops the runs that were queued in a backup, because the old cluster may have started
- * them. But a request can come first, and must not count on it.
+ * Drops the runs that were queued before a restore, because the old cluster may have started them.
+ * The leader drops them too, but a trigger or a backfill can arrive before the leader has done so.
  */
 function withoutRestoredRuns(context: ScheduleContext, schedule: Schedule): Schedule {
   const { state } = context;
@@ -274,8 +279,9 @@ function restartedNow(context: ScheduleContext, schedule: Schedule): Schedule {
 }
 
 /**
- * Drops the schedule's old times. An occurrence that was due, or may have been, is recorded as a
- * gap (advance.ts). Otherwise the leader replaces the next occurrence by a new one (transition.ts).
+ * Drops the schedule's old times. If an occurrence was due, or may have been, it is recorded as a
+ * gap in doubt, because every occurrence needs either a run or a record. Otherwise the leader
+ * replaces the next occurrence by an occurrence of the new times (transition.ts).
  */
 function retimed(context: ScheduleContext, schedule: Schedule): Schedule {
   const nowMs = wallMsOf(context);
@@ -295,7 +301,10 @@ function woken(schedule: Schedule, nowMs: number): Schedule {
   return { ...schedule, dueMs: Math.min(schedule.dueMs, nowMs) };
 }
 
-/** A command for the schedule's owner and for operators. Only they can override an operator's pause. */
+/**
+ * Defines a command that the schedule's owner and operators may run. While an operator's pause is
+ * in force, only operators may run the command.
+ */
 function operation<Input extends ById, Result>(
   name: string,
   run: (context: ScheduleContext, schedule: Schedule, input: Input) => AdminOutcome<Result>,
@@ -337,7 +346,7 @@ export const pauseSchedule = operation<ById, null>('pauseSchedule', (context, sc
 export const resumeSchedule = operation<ById, null>('resumeSchedule', (context, schedule) => {
   const { id, paused, cursorMs } = schedule;
   const nowMs = wallMsOf(context);
-  // Clocks that were ahead have taken the cursor with them.
+  // The cursor is in the future if it advanced while the clocks were ahead.
   const isAhead = cursorMs > nowMs;
   const restoreIndex = restoreIndexOf(context.state);
   if (paused === null && !isAhead && !isPausedByRestore(schedule, restoreIndex))
@@ -434,7 +443,7 @@ export const backfillSchedule = operation<Backfill, readonly BackfillState[]>(
     const states = times.slice(0, -1).map((scheduledMs, at): BackfillState => {
       if (scheduledMs > Math.min(schedule.cursorMs, wallMsOf(context))) return 'pending';
       const gid = repeats[scheduledMs];
-      // The cluster that a backup came from may have repeated it already.
+      // The cluster that a backup came from may have repeated this occurrence already.
       const ofRepeat = scheduledMs <= restoredMsOf(context) ? 'in_doubt' : 'not_run';
       const state = gid === undefined ? stateAt(schedule.gaps, scheduledMs, doubtMs) : ofRepeat;
       if (state === 'ran' || state === 'forgotten') return state;

@@ -1,4 +1,5 @@
-// Validates a request that declares a schedule. Its transaction goes through the parser of submits.
+// Validates a request that declares a schedule. The schedule's transaction is read by the same
+// parser as a submitted transaction.
 
 import { isUtf8 } from 'node:buffer';
 import type { CheckedInputOf } from '../../contract/index.ts';
@@ -32,7 +33,7 @@ type Input = CheckedInputOf<'POST /v1/schedules/{id}'>;
 type Deps = Pick<V1Deps, 'settings' | 'egress'>;
 
 const TEMPLATE_BYTES_MAX = 64 * 1_024;
-/** A run has one more, which names its schedule. */
+/** Each run gets one more label, which names its schedule. */
 const LABELS_MAX = 15;
 
 function invalid(message: string): ApiError {
@@ -80,7 +81,11 @@ export function declarationOf(
   };
 }
 
-/** Checks only what differs from the stored schedule, which can so be declared again. @throws ApiError */
+/**
+ * Rejects ambiguous times and unknown fields. Checks only what differs from the stored schedule, so
+ * that a stored schedule can always be declared again.
+ * @throws ApiError
+ */
 export function requireUnambiguous(
   state: ReadableState,
   { transaction }: Pick<Input, 'transaction'>,
@@ -139,7 +144,10 @@ function problemOf(transaction: TransactionInput, egress: UrlCheck): string | un
   return rejection?.kind === 'error' ? rejection.message : forbiddenUrlOf(egress, transaction);
 }
 
-/** Drops the random seed that the parser has drawn, so that the same request gives the same template. */
+/**
+ * Drops the random seed that the parser has drawn, so that the same request gives the same
+ * template.
+ */
 function asTemplate(transaction: TransactionInput, id: string): Template {
   const { payloads, options } = transaction;
   const labels = { ...options.extensions?.labels, [SCHEDULE_LABEL]: id };

@@ -1,7 +1,8 @@
-// Which past occurrences of a schedule have not run. Only these gaps are stored, so the record stays
-// small, and outlives the retention of the runs. Pure.
+// Records which past occurrences of a schedule have not run, as spans of time called gaps. Only the
+// gaps are stored, so the record stays small, and outlives the retention of the runs. Pure.
 //
-// Invariant: a time at which a run has started is in no gap, or in one that is in doubt or forgotten.
+// Invariant: a time at which a run has started is in no gap, or in a gap that is in doubt or
+// forgotten.
 
 /** The times from `fromMs` to just before `untilMs`. */
 export interface Gap {
@@ -11,21 +12,28 @@ export interface Gap {
 }
 
 /**
- * `in_doubt`: it may have run, or another occurrence for its period. `forgotten`: it is older than
- * the gaps that are kept, and may be one that is known to have run.
+ * `in_doubt`: the occurrence may have run, or another occurrence may have run for its period.
+ * `forgotten`: the occurrence is older than the gaps that are kept, so a record that it has run may
+ * have been lost.
  */
 export type OccurrenceState = 'ran' | 'not_run' | 'in_doubt' | 'forgotten';
 
 const GAPS_MAX = 64;
 
-/** Up to `doubtMs`, such as the end of a restore, no occurrence is certain not to have run. */
+/**
+ * Returns the state of the occurrence at `timeMs`. Up to `doubtMs`, such as the end of a restore,
+ * `not_run` is reported as `in_doubt`, because the occurrence may have run without a record.
+ */
 export function stateAt(gaps: readonly Gap[], timeMs: number, doubtMs: number): OccurrenceState {
   const gap = gaps.find(({ fromMs, untilMs }) => fromMs <= timeMs && timeMs < untilMs);
   if (gap === undefined) return 'ran';
   return gap.state === 'not_run' && timeMs <= doubtMs ? 'in_doubt' : gap.state;
 }
 
-/** Gives a span of time this state. Beyond the limit, the oldest times are forgotten. */
+/**
+ * Sets the state of a span of time. Beyond `GAPS_MAX` gaps, the oldest merge into one forgotten
+ * gap.
+ */
 export function withSpan(
   gaps: readonly Gap[],
   fromMs: number,

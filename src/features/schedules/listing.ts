@@ -1,4 +1,5 @@
-// One page of the list of schedules. No index has their states, so a filter by state scans.
+// Reads one page of the list of schedules. Their states are not indexed, so a filter by state has
+// to scan the schedules.
 
 import type { CheckedInputOf, ResponseOf } from '../../contract/index.ts';
 import { scheduleIdOfKey, scheduleRange } from '../../engine/state/index.ts';

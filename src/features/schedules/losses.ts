@@ -1,7 +1,9 @@
-// What a schedule owed and has not run, until somebody makes up for it or acknowledges it. Pure.
+// Records a schedule's losses: the runs that should have started and have not. A loss is kept until
+// a backfill or a trigger queues the run again, or somebody acknowledges the loss. Pure.
 //
 // Invariant
-//   OQ18. A queued run leaves the queue only by its start, by its cancellation, or as a recorded loss.
+//   OQ18. A queued run leaves the queue only by its start, by its cancellation, or as a recorded
+//         loss.
 
 import { Journal, type MutableState, type ReadableState } from '../../engine/state/index.ts';
 import { withSpan } from './gaps.ts';
@@ -15,7 +17,10 @@ import {
   type Schedule,
 } from './schedule.ts';
 
-/** Each change of a schedule writes its whole record, so further dropped runs are only counted. */
+/**
+ * Dropped runs beyond this number are only counted, because each change of a schedule writes its
+ * whole record.
+ */
 const NAMED_MAX = 100;
 const DELETIONS_MAX = 100;
 
@@ -71,7 +76,7 @@ function withoutDropped(schedule: Schedule, isQueuedAgain: (run: DroppedRun) => 
   return { ...schedule, dropped: isEmpty ? undefined : { ...dropped, runs } };
 }
 
-/** A repeat of a dropped trigger has queued its run again. */
+/** Removes a dropped run from the losses, because a repeat of its trigger has queued it again. */
 export function withTriggerRequeued(
   schedule: Schedule,
   requestId: string,
@@ -83,7 +88,7 @@ export function withTriggerRequeued(
   );
 }
 
-/** A backfill has queued a run of the occurrence. */
+/** Removes an occurrence from the losses, because a backfill has queued its run. */
 export function withOccurrenceRequeued(
   schedule: Schedule,
   { scheduledMs, untilMs = scheduledMs }: QueuedRun,

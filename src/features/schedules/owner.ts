@@ -8,7 +8,10 @@ import { type Actor, hasPermission } from '../../engine/commands/index.ts';
 import type { ReadableState } from '../../engine/state/index.ts';
 import type { Owner, Schedule } from './schedule.ts';
 
-/** Leaves out the hashes of secrets, so that a schedule outlasts a rotation and a login. */
+/**
+ * Leaves out the hashes of secrets, so that the owner stays the same after a token's rotation or a
+ * new login.
+ */
 export function ownerOf(state: ReadableState, { method, name, roles, gidPrefix }: Actor): Owner {
   const token = method === 'token' && name !== BOOTSTRAP_NAME ? TOKENS.get(state, name) : undefined;
   return {
@@ -21,7 +24,7 @@ export function isOperator(actor: Actor): boolean {
   return hasPermission(actor, 'txn:operate');
 }
 
-/** Roles do not count, because those of a JWT can change. */
+/** Roles are not compared, because the roles in a JWT can change. */
 export function isOwnedBy(state: ReadableState, { owner }: Schedule, actor: Actor): boolean {
   return (
     owner.actor.method === actor.method &&
@@ -48,8 +51,9 @@ export function revocationOf(
 }
 
 /**
- * The owner after a declaration by `actor`, or why that is refused. An operator leaves
- * a valid owner in place, or that one's workers could not declare the schedule any more.
+ * Returns the owner after a declaration by `actor`, or the reason why the declaration is refused.
+ * An operator's declaration keeps a valid owner, because otherwise that owner's workers could no
+ * longer declare the schedule.
  */
 export function nextOwnerOf(
   state: ReadableState,

@@ -6,7 +6,7 @@ const MONTH_DAYS = 30.44;
 /** 1970 began on a Thursday. */
 const [SINCE_MONDAY_MS, SINCE_SUNDAY_MS] = [3 * DAY_MS, 4 * DAY_MS];
 
-/** `unclear`: the later one may be the next period's run, or the last one's, delayed. */
+/** `unclear`: the later time may be the next period's run, or a delayed run of the last period. */
 export type Relation = 'same' | 'unclear' | 'next';
 
 export function isSameDate(oneMs: number, otherMs: number): boolean {
@@ -18,7 +18,10 @@ function monthOf(wallMs: number): number {
   return 12 * date.getUTCFullYear() + date.getUTCMonth();
 }
 
-/** The times are local. An interval counts its periods from 1970, and cron follows the calendar. */
+/**
+ * `lastMs` and `nextMs` are local times. The periods of an interval count from 1970, and the
+ * periods of a cron expression follow the calendar.
+ */
 export function relationOf(
   lastMs: number,
   nextMs: number,

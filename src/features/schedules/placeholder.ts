@@ -1,8 +1,9 @@
-// Shows a queued run as a transaction. It is created only at its turn, so that its timeout and its
-// concurrency key count from there, and a run that is dropped leaves its gid free for a repeat.
+// Shows a queued run as a placeholder transaction. The real transaction is created only when the
+// run's turn comes. So its timeout and its concurrency key apply only from then, and a run that is
+// dropped leaves its gid free for a repeat.
 //
 // Invariant
-//   OQ13. From the command that queues a run, its gid can be read, awaited and cancelled.
+//   OQ13. As soon as a command has queued a run, the run can be read, awaited and cancelled by gid.
 
 import type { FindPlanned } from '../../engine/machine/index.ts';
 import { createPatterns } from '../../engine/patterns/index.ts';

@@ -1,5 +1,5 @@
-// What schedules add to the list of problems. The occurrences of one that a person has paused wait
-// on purpose, but its queued runs and its losses count.
+// What schedules add to the list of problems. A schedule that was paused on purpose is not reported
+// for its waiting occurrences, but its queued runs and its losses are still checked.
 
 import { spanText } from '../../engine/queries/index.ts';
 import type { LocalReplica } from '../../engine/replica/index.ts';
@@ -17,15 +17,18 @@ import { forEachSchedule } from './scan.ts';
 import { failuresOf, isStalled, type Loss, type Schedule, totalsOf } from './schedule.ts';
 import { stateOf, summaryOf } from './views.ts';
 
-/** No index has the states. So beyond this many schedules, a scan is reused for a time that grows with them. */
+/**
+ * The states of schedules are not indexed, so a check scans all schedules. Beyond this many
+ * schedules, a scan's report is reused for a time that grows with their number.
+ */
 const ALWAYS_SCANNED_MAX = 1_000;
 const REUSE_MS_PER_SCHEDULE = 5;
 const FAILED_RUNS_MIN = 3;
-/** Runs that have only just begun to fail are a warning. */
+/** Runs that have been failing for less than this time are only a warning. */
 const FAILING_MS_MIN = 600_000;
 const OVERDUE_MS = 600_000;
 const BEHIND_MS = 3_600_000;
-/** After this long, a loss is only a warning, and that of a deleted schedule is not listed. */
+/** After this long, a loss is only a warning, and a deleted schedule's loss is no longer listed. */
 const LOSS_MS = 7 * 86_400_000;
 
 interface Present {
@@ -35,7 +38,7 @@ interface Present {
   readonly clusterTimeMs: number;
 }
 
-/** The text follows the schedule's id. */
+/** `text` continues a sentence that begins with the schedule's id. */
 interface Finding extends Pick<Problem, 'kind' | 'severity' | 'gids'> {
   readonly text: string;
 }
@@ -119,7 +122,10 @@ function stoppedOrLate(schedule: Schedule, { state, nowMs }: Present): Finding |
     : { kind: 'schedule_overdue', severity: 'warning', text };
 }
 
-/** Since when the oldest occurrence or trigger has waited. A backfill takes as long as its runs do. */
+/**
+ * Since when the oldest occurrence or trigger has waited. Backfills are left out, because a
+ * backfill takes as long as all of its runs do.
+ */
 function waitingSinceMs(
   { paused, nextMs, changedMs, dueMs, queue }: Schedule,
   nowMs: number,

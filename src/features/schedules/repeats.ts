@@ -1,4 +1,5 @@
-// Finds the occurrences that can run again, because every run that they had was rolled back whole.
+// Finds the occurrences that a backfill can repeat, because all of their runs were fully rolled
+// back.
 
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import { outcomeOf } from '../../engine/patterns/index.ts';
@@ -14,8 +15,9 @@ import { gidOfOccurrence } from './schedule.ts';
 
 const REPEATS_MAX = 9;
 /**
- * The longest gid retention. A repeat must be remembered as long as the run before it, whatever the
- * schedule declares meanwhile, or its gid would look unused and the occurrence would run again.
+ * The longest gid retention. A repeat must be remembered as long as the run before it, whatever
+ * retention the schedule declares meanwhile. Otherwise the repeat's gid would look unused, and the
+ * occurrence would run again.
  */
 export const REPEAT_RETENTION_MS = 3_650 * 86_400_000;
 
@@ -25,12 +27,12 @@ export function isRepeat(gid: string): boolean {
   return REPEAT_GID.test(gid);
 }
 
-/** The zero sets a repeat apart from a trigger. */
+/** The zero in the suffix, as in `-t01`, distinguishes a repeat's gid from a trigger's (`-t1`). */
 function gidOfRun(first: string, repeatCount: number): string {
   return repeatCount === 0 ? first : `${first}-t0${repeatCount}`;
 }
 
-/** Undefined: neither a record nor a remembered outcome has the gid. */
+/** Returns undefined if the gid has neither a transaction nor a remembered outcome. */
 function isRolledBack(
   run: Transaction | undefined,
   remembered: RememberedGid | undefined,
@@ -39,7 +41,10 @@ function isRolledBack(
   return remembered && remembered.ending === 'rolled-back';
 }
 
-/** Whether it is a repeat whose earlier run no longer counts as rolled back, as after a restart. */
+/**
+ * Whether the gid is that of a repeat whose earlier run no longer counts as rolled back, for
+ * example because an operator has restarted that run.
+ */
 export function isOutdatedRepeat(context: AdminContext, gid: string): boolean {
   const [, first, count] = REPEAT_GID.exec(gid) ?? [];
   if (first === undefined) return false;
@@ -48,7 +53,10 @@ export function isOutdatedRepeat(context: AdminContext, gid: string): boolean {
   return isRolledBack(load(context, earlier), remembered) !== true;
 }
 
-/** A gid of its own, because barriers block the first. */
+/**
+ * Returns the gid for the next repeat, or undefined if the occurrence cannot be repeated. A repeat
+ * needs a new gid, because barriers block the gid of a rolled-back run.
+ */
 async function gidOfRepeat({ reader }: Store, first: string): Promise<string | undefined> {
   for (let count = 0; count <= REPEATS_MAX; count += 1) {
     const gid = gidOfRun(first, count);
@@ -61,7 +69,7 @@ async function gidOfRepeat({ reader }: Store, first: string): Promise<string | u
   return undefined;
 }
 
-/** The gids of the repeats, by their times. */
+/** Returns the gids for the repeats, keyed by the times of the occurrences that can be repeated. */
 export async function repeatsOf(
   store: Store,
   id: string,

@@ -43,8 +43,8 @@ import { detailsOf, unreadableText } from './views.ts';
 import { otherRulesMsOf } from './zone-rules.ts';
 
 /**
- * The prefix of a random trigger id, which only the retries of one call repeat. The gid of such a
- * trigger contains its time, instead of a hash of the id.
+ * The prefix of a randomly generated trigger id, which only the retries of one call repeat. The gid
+ * of such a trigger contains its time, instead of a hash of the id.
  */
 const RANDOM = 'assent-random:';
 const HASH_LENGTH = 24;
@@ -103,7 +103,8 @@ export const scheduleHandlers = {
 } satisfies Partial<Handlers>;
 
 /**
- * Call it before the command, because the leader then acts on the new times at once.
+ * Previews what the declaration does to the occurrences. Call this before the command, because
+ * after the command the leader acts on the new times at once.
  * @throws ApiError
  */
 function previewOf(
@@ -182,12 +183,15 @@ function nowMsOf({ replica: { raft } }: Call): number {
   return raft.logTimeNowMs() - raft.aheadOfWallMs();
 }
 
-/** Gives the error that clients retry. The command checks again. */
+/** Throws during a quarantine, with the error code that clients retry. The command checks again. */
 function requireReleased({ replica }: Call): void {
   if (replica.quarantine.isActive) throw new ApiError('QUARANTINED', IN_QUARANTINE);
 }
 
-/** A view names the runs, and a service can read the payloads of any gid that it knows. */
+/**
+ * Returns the schedule if the actor may see it. A service may see only its own schedules, because a
+ * view names the gids of the runs, and a service can read the payloads of any gid that it knows.
+ */
 function find(state: ReadableState, id: string, { actor }: Call): Schedule {
   const schedule = visibleSchedule(state, actor, id);
   if (schedule === undefined) throw new ApiError('NO_SUCH_THING', FROZEN.noSchedule(id));

@@ -32,14 +32,20 @@ import {
 } from './schedule.ts';
 
 const encoder = new TextEncoder();
-/** A workflow's first checkpoint. With nothing to wait for, the cluster calls a worker at once. */
+/**
+ * A workflow's first checkpoint. It suspends the workflow with nothing to wait for, so the cluster
+ * calls a worker at once.
+ */
 const FIRST_EVENTS = [{ type: 'suspend', force: false, retries: [] }] as const;
 
 const FAILED_GIDS_MAX = 3;
 
 const NEVER_HAD_KEY = 'it ended while it waited for its concurrency key, and called nothing';
 
-/** Why a run was not created. `isKeyHeld`: it asks to be refused while its concurrency key is held. */
+/**
+ * Why a run was not created. `isKeyHeld` means that another transaction holds the run's concurrency
+ * key, and the run's options ask for a refusal in that case.
+ */
 export interface Rejection {
   readonly message: string;
   readonly isKeyHeld: boolean;
@@ -81,7 +87,7 @@ export function inputOfRun(
   };
 }
 
-/** The gid must not be taken, nor the owner revoked. */
+/** Creates a run, or returns why that failed. The gid must be free, and the owner not revoked. */
 export function createRun(
   context: AdminContext,
   schedule: Schedule,
@@ -113,7 +119,10 @@ export function createRun(
   return { message: withoutFailure(result.message), isKeyHeld };
 }
 
-/** The run rolls back whole, or goes on if a pivot of its family stands. */
+/**
+ * Cancels the run. The run rolls back completely, or continues if a pivot has taken effect in its
+ * family of workflows.
+ */
 export function cancelRun(context: AdminContext, schedule: Schedule, gid: string): void {
   const rollbackReason = `cancelled by the next occurrence of the schedule ${schedule.id}`;
   asOwner(context, schedule, {
@@ -125,7 +134,10 @@ export function cancelRun(context: AdminContext, schedule: Schedule, gid: string
   });
 }
 
-/** A cancelled run keeps its gid, so neither a repeat of its trigger nor a backfill starts it. */
+/**
+ * Removes a cancelled run from the queue. The run's gid stays in use, so neither a repeat of its
+ * trigger nor a backfill starts the run.
+ */
 function withoutCancelled(schedule: Schedule, gid: string): Schedule {
   const { id, queue, dueMs, cursorMs } = schedule;
   const cancelled = queue.find((queued) => gidOfQueued(id, queued) === gid);
@@ -154,8 +166,8 @@ function withFailure({ count, sinceMs, gids }: Failures, gid: string, timeMs: nu
 }
 
 /**
- * Records the end of a run in its schedule, and wakes the schedule if it waits for that. A run is
- * known by its gid, because its labels can be erased.
+ * Records the end of a run in its schedule, and wakes the schedule if it waits for that run. The
+ * schedule is found by the run's gid, because the run's labels can be erased.
  */
 export const RUN_LISTENER: StatusListener = {
   statusChanged(state, _before, transaction, timeMs) {

@@ -7,7 +7,7 @@ import type { Schedule } from './schedule.ts';
 
 const PAGE = { limit: 250, bytesMax: 512 * 1_024 };
 
-/** In the order of their ids. Other requests are served between two pages. */
+/** Visits the schedules in the order of their ids. Other requests are served between two pages. */
 export async function forEachSchedule(
   { store }: LocalReplica,
   visit: (schedule: Schedule) => void,

@@ -1,6 +1,7 @@
-// A schedule in the replicated state, with its due key and the totals of all schedules. An occurrence
-// is one of a schedule's times, and a run is the transaction that it starts. All times are wall-clock
-// dates, like a message's `deliver_at`. Stored as JSON: never rename a field. Pure.
+// A schedule in the replicated state, with its key in the index of due times, and the totals of all
+// schedules. An occurrence is one of a schedule's times, and a run is the transaction that an
+// occurrence starts. Unless a field says otherwise, times are wall-clock dates, like a message's
+// `deliver_at`. The records are stored as JSON, so never rename a field. Pure.
 
 import { canonicalJson } from '../../engine/admin/index.ts';
 import type { Actor } from '../../engine/commands/index.ts';
@@ -22,7 +23,7 @@ import { assertThat } from '../../raft/index.ts';
 import { type Gap, withSpan } from './gaps.ts';
 
 export const SCHEDULES_MAX = 50_000;
-/** The most occurrences of one backfill, and the most that wait in a schedule's queue. */
+/** The most occurrences in one backfill, and the most runs that wait in a schedule's queue. */
 export const QUEUE_LENGTH_MAX = 400;
 /** Every run has this label, with the id of its schedule. */
 export const SCHEDULE_LABEL = 'schedule';
@@ -47,7 +48,9 @@ export const NO_COUNTS: Counts = {
   failed: 0,
 };
 
-/** The transaction of each run, which adds its gid and the seed of its idempotency keys. */
+/**
+ * The transaction that each run starts. A run adds its gid and the seed of its idempotency keys.
+ */
 export interface Template extends Omit<TransactionInput, 'gid' | 'payloads'> {
   readonly payloads: readonly string[] | undefined;
 }
@@ -55,7 +58,10 @@ export interface Template extends Omit<TransactionInput, 'gid' | 'payloads'> {
 /** The identity in whose name the runs start (owner.ts). */
 export interface Owner {
   readonly actor: Actor;
-  /** Tells a token from a later one with its name. Null: it is not one of the cluster's tokens. */
+  /**
+   * Distinguishes the token from a later token with the same name. Null if the owner is not one of
+   * the cluster's tokens.
+   */
   readonly tokenCreatedMs: number | null;
 }
 
@@ -66,7 +72,7 @@ export interface ScheduleEvent {
   readonly count: number;
   readonly reason?: string | undefined;
   readonly gid?: string | undefined;
-  /** Set when its run has ended. */
+  /** Set when the occurrence's run has ended. */
   readonly status?: 'succeed' | 'failed' | undefined;
 }
 
@@ -77,13 +83,15 @@ export interface QueuedRun {
   readonly index: number;
   /** For a backfill: the time of the following occurrence. */
   readonly untilMs?: number;
-  /** For a trigger, and for the repeat of an occurrence that was rolled back. */
+  /** Set for a trigger, and for the repeat of an occurrence that was rolled back. */
   readonly gid?: string;
-  /** For a trigger, unless a release before 1.0.0-rc.2 has queued it. */
+  /** The trigger's id. Absent in the triggers that a release before 1.0.0-rc.2 has queued. */
   readonly requestId?: string;
-  /** Instead of `requestId`, if the gid is derived from that (trigger-ids.ts). */
+  /**
+   * The hash of the trigger's id. Replaces `requestId` if the gid derives from it (trigger-ids.ts).
+   */
   readonly hash?: string;
-  /** How long its record is kept if it is cancelled in the queue. */
+  /** How long the run's transaction is kept if the run is cancelled while it is queued. */
   readonly retentionMs?: number | undefined;
 }
 
@@ -93,7 +101,7 @@ export interface DroppedRun extends Pick<QueuedRun, 'scheduledMs'> {
   readonly hash: string | undefined;
 }
 
-/** The cause and the time of the latest loss of a kind (losses.ts). */
+/** The cause and the time of the latest missed occurrence or dropped run (losses.ts). */
 export interface Loss {
   readonly reason: string;
   readonly atMs: number;
@@ -102,9 +110,9 @@ export interface Loss {
 /** The runs that have failed since the last success. */
 export interface Failures {
   readonly count: number;
-  /** When the first has ended, in cluster time. */
+  /** When the first of these runs ended, in cluster time. */
   readonly sinceMs: number;
-  /** The last few, the newest first. */
+  /** The gids of the last few failed runs, the newest first. */
   readonly gids: readonly string[];
 }
 
@@ -114,13 +122,16 @@ export interface Period {
   readonly untilMs: number;
 }
 
-/** An occurrence of new times that may belong to the period of the last run (transition.ts). */
+/**
+ * After a change of the times, the first new occurrence if it may belong to the period of the last
+ * run (transition.ts).
+ */
 export interface TooSoon {
   readonly scheduledMs: number;
   readonly outcome: 'skipped' | 'in_doubt';
 }
 
-/** What the zone's clocks show at an occurrence, by the rules of the leader that has computed it. */
+/** The local time of an occurrence, by the time zone rules of the leader that computed it. */
 export interface LocalTime {
   readonly scheduledMs: number;
   readonly wallMs: number;
@@ -129,15 +140,15 @@ export interface LocalTime {
 export interface Run {
   readonly gid: string;
   readonly startedMs: number;
-  /** A backfill or a trigger has started it. */
+  /** Whether the run came from the queue, where a backfill or a trigger put it. */
   readonly isQueued: boolean;
-  /** It is old, and holds up a later run. */
+  /** Whether the run is old, and holds up a later run. */
   readonly isOverdue: boolean;
 }
 
 export interface Schedule {
   readonly id: string;
-  /** A declaration with a lower one is ignored. */
+  /** A declaration with a lower version is ignored. */
   readonly version: number;
   /** The Raft index at which the spec last changed, or the cursor was set back. */
   readonly revision: number;
@@ -146,10 +157,16 @@ export interface Schedule {
   readonly catchupWindowMs: number;
   readonly type: 'saga' | 'msg' | 'workflow';
   readonly name: string | null;
-  /** A run's idempotency keys derive from this and its gid, so they are the same after a restore. */
+  /**
+   * A run's idempotency keys derive from this seed and the run's gid, so they are the same after a
+   * restore.
+   */
   readonly keySeed: string;
   readonly owner: Owner;
-  /** Every declaration sets it. A stored schedule without it has the time in the gids of its triggers. */
+  /**
+   * Every declaration sets this flag. If a stored schedule lacks it, the gids of its triggers
+   * contain their time, instead of a hash of their id.
+   */
   readonly hasStableGids?: true | undefined;
   readonly createdMs: number;
   readonly updatedMs: number;
@@ -161,13 +178,18 @@ export interface Schedule {
     readonly reason: string;
     readonly isByOperator: boolean;
   } | null;
-  /** The cluster's `restoreIndexOf` when it was created or last resumed. Absent: 0. */
+  /**
+   * The cluster's `restoreIndexOf` when the schedule was created or last resumed. Absent means 0.
+   */
   readonly restoreIndex?: number;
   /** Every occurrence up to this time is decided. */
   readonly cursorMs: number;
   /** The first occurrence after the cursor. Null: the leader has not computed it yet. */
   readonly nextMs: number | null;
-  /** It counts only if it is that of `nextMs`, because an older leader does not update it. */
+  /**
+   * The local time of `nextMs`. Valid only if its `scheduledMs` equals `nextMs`, because a leader
+   * of an older release does not update this field.
+   */
   readonly nextLocal?: LocalTime | undefined;
   /** While `nextMs` is null: the next occurrence of the spec that was replaced. */
   readonly replacedMs: number | null;
@@ -176,7 +198,7 @@ export interface Schedule {
   readonly tooSoon: TooSoon | null;
   /** The latest time that was ever decided. The cursor is below it only after clocks went back. */
   readonly highestMs: number;
-  /** When the leader must look at it. */
+  /** When the leader must next examine the schedule. */
   readonly dueMs: number;
   /** The occurrences up to `throughMs` are not to start. */
   readonly skip: {
@@ -186,21 +208,28 @@ export interface Schedule {
   } | null;
   /** The last run, until it ends. */
   readonly run: Run | null;
-  /** The next run waits for the end of the last. */
+  /** Whether the next run waits for the end of the last run. */
   readonly isWaiting: boolean;
-  /** Why the next run could not be created. It is retried. */
+  /** Why the next run could not be created. The leader retries the creation. */
   readonly problem: { readonly sinceMs: number; readonly message: string } | null;
   readonly queue: readonly QueuedRun[];
-  /** The last run was an occurrence that went before queued runs, so it is their turn. */
+  /**
+   * Whether a queued run goes next, because the last run was an occurrence that went ahead of it.
+   */
   readonly isQueueNext?: boolean;
   readonly missed?: (Loss & { readonly spans: readonly Gap[] }) | undefined;
   readonly dropped?:
     | (Loss & { readonly runs: readonly DroppedRun[]; readonly unnamedCount: number })
     | undefined;
-  /** Absent: no run has ended under a leader that records them, so only the events tell. */
+  /**
+   * Absent until a run ends under a leader that records failures. Until then, `failuresOf` derives
+   * the failures from `events`.
+   */
   readonly failures?: Failures;
   readonly triggerCount: number;
-  /** The last triggers. In the data of older releases, they have no other record (triggers.ts). */
+  /**
+   * The last few triggers. In the data of older releases, this is their only record (triggers.ts).
+   */
   readonly triggers: readonly { readonly requestId: string; readonly gid: string }[];
   readonly gaps: readonly Gap[];
   /** The newest first. */
@@ -211,7 +240,10 @@ export interface Schedule {
 interface Totals {
   readonly count: number;
   readonly pausedCount: number;
-  /** The schedules without a stored pause, by their `restoreIndex`. Absent: all have 0. */
+  /**
+   * The numbers of schedules without a stored pause, by their `restoreIndex`. If this field is
+   * absent, all of those schedules have the index 0.
+   */
   readonly unpausedCounts?: Readonly<Record<string, number>>;
   readonly blockedCount: number;
   readonly stalledCount: number;
@@ -220,10 +252,12 @@ interface Totals {
   readonly restore: { readonly key: string; readonly releasedMs: number } | null;
 }
 
-/** It is written with every change of a schedule, which wakes the leader's task. */
+/**
+ * The totals are written with every change of a schedule, and that write wakes the leader's task.
+ */
 export const SCHEDULE_TOTALS = new Catalog<Totals>('schedules', 1);
 
-/** What the commands that create no run need. A dry run can provide it. */
+/** The context of the commands that create no run. A dry run can provide this context too. */
 export type ScheduleContext = Pick<
   AdminContext,
   'state' | 'timeMs' | 'aheadOfWallMs' | 'behindMs' | 'index' | 'actor' | 'reason'
@@ -242,7 +276,7 @@ function unpausedCountsOf(totals: Totals): Readonly<Record<string, number>> {
   return totals.unpausedCounts ?? { 0: totals.count - totals.pausedCount };
 }
 
-/** Includes those that a restore has paused. */
+/** Counts the paused schedules, including those that a restore has paused. */
 export function pausedCountOf(state: ReadableState): number {
   const totals = totalsOf(state);
   return Object.entries(unpausedCountsOf(totals))
@@ -260,7 +294,10 @@ function withUnpaused(
   return count + added === 0 ? others : { ...others, [schedule.restoreIndex ?? 0]: count + added };
 }
 
-/** A pause holds up occurrences on purpose, but not the runs that were queued during it. */
+/**
+ * Whether an overdue run holds up later runs. A pause holds up occurrences on purpose, so a paused
+ * schedule is stalled only if runs were queued during the pause.
+ */
 export function isStalled({ paused, queue, run }: Schedule): boolean {
   return (paused === null || queue.length > 0) && run?.isOverdue === true;
 }
@@ -290,7 +327,10 @@ export function templateOf(state: ReadableState, id: string): Template {
   };
 }
 
-/** A violation undoes the command. Each compares two versions, so no stored data can cause one. */
+/**
+ * A failed assertion undoes the command. Each assertion compares the schedule before and after the
+ * change, so that data which is already stored cannot make it fail.
+ */
 function assertValidChange(before: Schedule, after: Schedule): void {
   const isRestarted = after.revision !== before.revision || before.nextMs === null;
   assertThat(isRestarted || after.cursorMs >= before.cursorMs, 'OQ1: the cursor went back');
@@ -340,7 +380,10 @@ export function saveSchedule(state: MutableState, id: string, after: Schedule | 
   });
 }
 
-/** Counts the occurrences, and adds them to the events. A streak of the same omission is one event. */
+/**
+ * Counts the occurrences, and adds them to the events. Consecutive occurrences that were left out
+ * with the same outcome and reason share one event.
+ */
 export function withEvent(schedule: Schedule, added: ScheduleEvent): Schedule {
   const { outcome, count } = added;
   const event = { ...added, reason: added.reason?.slice(0, REASON_LENGTH_MAX) };
@@ -362,7 +405,9 @@ export function gidOfQueued(id: string, { gid, scheduledMs }: QueuedRun): string
   return gid ?? gidOfOccurrence(id, scheduledMs);
 }
 
-/** Leaves out the children of a run, whose gids only begin like this. */
+/**
+ * Matches the gid of a run, but not the gids of its children, which only begin with the run's gid.
+ */
 const RUN_GID = /^([\w.:/-]{1,80})@(?:[\dT:-]+Z(?:-t\d+)?|trigger-[\da-f-]+)$/;
 
 export function scheduleOfRun(state: ReadableState, gid: string): Schedule | undefined {
@@ -370,13 +415,13 @@ export function scheduleOfRun(state: ReadableState, gid: string): Schedule | und
   return id === undefined ? undefined : scheduleOf(state, id);
 }
 
-/** Compares as stored, where an undefined field is absent. */
+/** Compares two values in their stored JSON form, in which an undefined field is absent. */
 export function isSame(one: unknown, other: unknown): boolean {
   const text = (value: unknown): string => canonicalJson(JSON.parse(JSON.stringify(value)));
   return text(one) === text(other);
 }
 
-/** The occurrence has its run. */
+/** Records that the occurrence has a run. */
 export function withRun(schedule: Schedule, period: Period): Schedule {
   const { scheduledMs, untilMs } = period;
   const { gaps, highestMs, last } = schedule;
@@ -392,21 +437,24 @@ export function isQuarantined(state: ReadableState): boolean {
   return restorePointOf(state)?.isQuarantined === true;
 }
 
-/** Rises with each restore. 0: there was none. */
+/** The Raft index of the last restore point, which rises with each restore. 0 if there is none. */
 export function restoreIndexOf(state: ReadableState): number {
   return restorePointOf(state)?.index ?? 0;
 }
 
 /**
- * The old cluster may have paused, changed or deleted a schedule after the backup (advance.ts).
- * This is derived instead of stored, because confirming that the data directories were only moved
- * removes their restore point.
+ * A restore pauses every schedule, because the old cluster may have paused, changed or deleted the
+ * schedule after the backup. This pause is derived and not stored, because the restore point is
+ * removed when an operator confirms that the data directories were only moved.
  */
 export function isPausedByRestore(schedule: Schedule, restoreIndex: number): boolean {
   return (schedule.restoreIndex ?? 0) < restoreIndex;
 }
 
-/** Identifies the cluster's restore, if its end is not in the totals yet. */
+/**
+ * Returns a key for the cluster's restore, unless the totals already record the end of that
+ * restore.
+ */
 export function unnoticedRestoreOf(state: ReadableState): string | undefined {
   const restorePoint = restorePointOf(state);
   const key = restorePoint && `${restorePoint.clusterId} ${restorePoint.index}`;
@@ -421,7 +469,10 @@ export function restoredMsOf(context: ScheduleContext): number {
     : wallMsOf(context) + behindMs;
 }
 
-/** Records the present as the end of a restore, unless one is recorded. Not for a quarantine. */
+/**
+ * Records the present as the end of the restore, unless that end is already recorded. Do not call
+ * this during a quarantine.
+ */
 export function noticeRestore(context: ScheduleContext): void {
   const { state } = context;
   const key = unnoticedRestoreOf(state);

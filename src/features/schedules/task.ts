@@ -1,5 +1,6 @@
-// The leader's task that sleeps until the first schedule is due, computes the times of the due ones,
-// and proposes their steps in batches. It keeps no position, so the next leader simply continues.
+// The leader's task that sleeps until the first schedule is due, computes the times of the due
+// schedules, and proposes their steps in batches. All progress is in the replicated state, so the
+// next leader simply continues.
 
 import { asError, messageOf } from '../../base/errors.ts';
 import type { Cancel } from '../../base/ports.ts';
@@ -25,10 +26,13 @@ import { tombstoneOf } from './tombstone.ts';
 import { transitionOf } from './transition.ts';
 import { nextAfter, shiftOf } from './zone-rules.ts';
 
-/** Bounds the steps of a batch, and about the occurrences of cron expressions that it computes. */
+/** Bounds the steps in a batch, and roughly also the cron occurrences that a batch computes. */
 const BATCH_SIZE_MAX = 100;
 const RETRY_MS = 500;
-/** Clocks can jump, so the due time is compared with them this often. That reads nothing. */
+/**
+ * The task compares the due time with the clocks this often, because clocks can jump. The
+ * comparison reads nothing from the store.
+ */
 const SLEEP_MS_MAX = 10_000;
 
 /** No schedule has this revision, so the step only removes an expired tombstone. */
@@ -105,7 +109,8 @@ export class ScheduleTask implements RunningTask {
   /** Resolves to the time of the next batch. */
   async #advanceBatch(): Promise<number> {
     const { admin, reader } = this.#leader;
-    // The end of a restore is recorded at once, or later occurrences would be in doubt too.
+    // An empty batch records the end of a restore at once. Otherwise later occurrences would be in
+    // doubt too.
     if (unnoticedRestoreOf(admin.state) !== undefined) return this.#propose([]);
     const limit = this.#singleCount > 0 ? 1 : BATCH_SIZE_MAX;
     const keys = await reader().range({ ...SCHEDULES_BY_DUE, limit });
@@ -154,7 +159,10 @@ export function presentOf(state: ReadableState, nowMs: number): Present {
   return { nowMs, restoredMs, restoreIndex: restoreIndexOf(state) };
 }
 
-/** Covers the next occurrence if it is due, or all that get no run for the same reason. */
+/**
+ * Computes the step that covers the next occurrence, if that is due. If the occurrence gets no run,
+ * the step covers all occurrences that get no run for the same reason.
+ */
 export function stepOf(schedule: Schedule, present: Present): Step {
   const { nowMs, restoredMs } = present;
   const { id, revision, spec, cursorMs: fromMs, nextMs: headMs } = schedule;
@@ -165,14 +173,15 @@ export function stepOf(schedule: Schedule, present: Present): Step {
     const { throughMs = headMs, outcome } = omissionOf(schedule, headMs, present) ?? {};
     const shiftMs = shiftOf(schedule);
     const ownMs = headMs + shiftMs;
-    // The cluster that a backup came from has run its last occurrence by the stored rules too.
+    // The cluster that a backup came from also timed its last occurrence by the stored zone rules,
+    // so the span in doubt is extended by the shift between those rules and this node's.
     const marginMs = outcome === 'in_doubt' ? Math.max(0, shiftMs) : 0;
     const lastMs = throughMs === headMs ? ownMs : Math.max(ownMs, throughMs + marginMs);
     const count = countOccurrences(spec, ownMs, lastMs);
     const next = nextAfter(spec, lastMs, throughMs);
     return { id, revision, fromMs, throughMs, count, ...next, hasOtherRules: shiftMs !== 0 };
   } catch (error) {
-    // Such as a time zone that this node does not know.
+    // For example, this node may not know the schedule's time zone.
     return { ...empty, fault: `the leader cannot compute its times: ${messageOf(error)}` };
   }
 }

@@ -1,5 +1,5 @@
-// The fields of a schedule's transaction. A submit ignores unknown ones, as dtm does. Here a
-// misspelled one would go unnoticed in every run. Pure.
+// Checks the field names of a schedule's transaction. A submit ignores unknown fields, as dtm does.
+// A declaration rejects them, because a misspelled field would go unnoticed in every run. Pure.
 
 import { STEP_FIELDS } from '../../contract/transaction-options.ts';
 import { TRANSACTION_FIELDS } from '../../server/dtm/json-body.ts';

@@ -1,5 +1,6 @@
 // The tombstone of a deleted schedule. It holds the period of the last run until that period ends,
-// so that a new schedule with the same id and other times cannot run it again (transition.ts).
+// so that a new schedule with the same id and other times cannot run that period again
+// (transition.ts).
 
 import {
   type MutableState,
@@ -17,14 +18,19 @@ import {
   wallMsOf,
 } from './schedule.ts';
 
-/** The period of a run that a restore has lost is unknown. */
+/**
+ * The period that is assumed for a run that a restore may have lost, whose real period is unknown.
+ */
 const LOST_PERIOD_MS = 366 * 86_400_000;
 
 export function tombstoneOf(state: ReadableState, id: string): Period | undefined {
   return readDocument(state, scheduleTombstoneKey(id)) as Period | undefined;
 }
 
-/** Its due key makes the leader remove it. The schedule must be deleted already. */
+/**
+ * Writes the tombstone with a due key, which makes the leader remove the tombstone when its period
+ * ends. The schedule must be deleted already.
+ */
 export function writeTombstone(context: ScheduleContext, schedule: Schedule): void {
   const { state } = context;
   const { id, createdMs, last: known } = schedule;

@@ -1,8 +1,10 @@
-// Where a schedule begins after its times have changed. The workers of a rolling deploy may change
-// them back and forth at any moment. It needs time zones, so the leader computes it (task.ts).
+// Computes where a schedule begins after its times have changed. The workers of a rolling deploy
+// may change the times back and forth at any moment. The computation needs time zone data, so it
+// runs on the leader (task.ts) and not in the state machine.
 //
 // Invariant
-//   OQ8. A change of the times gives no period a second run, and leaves none without a run or a record.
+//   OQ8. A change of the times gives no period a second run, and leaves no period without either a
+//        run or a record of why it has none.
 
 import { occurrenceAfter, wallMsAt } from './calendar.ts';
 import { isSameDate, relationOf } from './periods.ts';
@@ -14,7 +16,7 @@ export interface Transition extends Next {
   readonly tooSoon: TooSoon | null;
 }
 
-/** For a schedule without `nextMs`. @throws if this node cannot read the spec. */
+/** Call this for a schedule without `nextMs`. @throws if this node cannot read the spec. */
 export function transitionOf(schedule: Schedule, restoredMs: number): Transition {
   const { spec, changedMs } = schedule;
   const cursorMs = firstCursorOf(schedule);
@@ -23,7 +25,10 @@ export function transitionOf(schedule: Schedule, restoredMs: number): Transition
   return { cursorMs, ...nextAfter(spec, cursorMs), tooSoon };
 }
 
-/** If the new times begin after the replaced occurrence, they count from the start of its period. */
+/**
+ * If the first new occurrence is later than the replaced occurrence, the cursor goes back to the
+ * start of the replaced occurrence's period, so that this period still gets a run.
+ */
 function firstCursorOf({ spec, cursorMs, replacedMs, highestMs, createdMs }: Schedule): number {
   const nextMs = occurrenceAfter(spec, cursorMs);
   if (replacedMs === null || nextMs <= replacedMs) return cursorMs;
@@ -31,7 +36,9 @@ function firstCursorOf({ spec, cursorMs, replacedMs, highestMs, createdMs }: Sch
   return Math.min(cursorMs, Math.max(highestMs, createdMs, replacedMs - periodMs));
 }
 
-/** The latest period that has a run, will get one by a backfill, or may have one after a restore. */
+/**
+ * The latest period that has a run, will get one by a backfill, or may have one after a restore.
+ */
 function lastPeriodOf({ last, queue, createdMs }: Schedule, restoredMs: number): Period | null {
   const periods = queue.flatMap(({ scheduledMs, untilMs }): Period[] =>
     untilMs === undefined ? [] : [{ scheduledMs, untilMs }],
@@ -44,7 +51,10 @@ function lastPeriodOf({ last, queue, createdMs }: Schedule, restoredMs: number):
   );
 }
 
-/** Only the first new occurrence can be too soon, because the second is a new period later. */
+/**
+ * Only the first new occurrence can be too soon after the last run, because the second comes a
+ * whole period of the new times later.
+ */
 function tooSoonAfter(spec: Spec, { scheduledMs: lastMs, untilMs }: Period): TooSoon | null {
   const scheduledMs = occurrenceAfter(spec, lastMs - 1);
   if (scheduledMs === lastMs) return null;

@@ -2,8 +2,8 @@
 //
 // Invariants
 //   OQ14. A trigger that a restore has lost gets the same gid again, so barriers recognize its run.
-//   OQ15. An id that is reused after `REPEAT_MS` gets another gid, because barriers would skip its
-//         steps under the first, and the run would succeed without its work.
+//   OQ15. An id that is reused after `REPEAT_MS` gets another gid. Under the first gid, barriers
+//         would skip the run's steps, and the run would succeed without doing its work.
 
 import { retentionTimeMs, timeJumpsOf } from '../../engine/execution/index.ts';
 import {
@@ -16,15 +16,21 @@ import {
 } from '../../engine/state/index.ts';
 import type { ScheduleContext } from './schedule.ts';
 
-/** As long as the gids that a handler starts are remembered. */
+/**
+ * For this long, a trigger with the same id is a repeat. The gids that a handler starts are
+ * remembered for the same time.
+ */
 export const REPEAT_MS = 90 * 86_400_000;
-/** More than one, so that the keys of a past burst are deleted faster than new ones come. */
+/**
+ * How many expired keys each trigger deletes. With more than one, the keys of a past burst are
+ * deleted faster than new keys are added.
+ */
 export const EXPIRED_PER_TRIGGER_MAX = 4;
-/** The longest gid retention. */
+/** The uses of an id are kept for as long as the longest gid retention. */
 const USE_RETENTION_MS = 3_650 * 86_400_000;
 
 interface TriggerId {
-  /** The schedule's. */
+  /** The id of the schedule. */
   readonly id: string;
   readonly hash: string;
 }
@@ -40,7 +46,7 @@ const USES = new Journal<TriggerId & Pick<Use, 'timeMs'>>(
   Number.POSITIVE_INFINITY,
 );
 
-/** Jumps of the clocks do not count. */
+/** Whether `durationMs` has passed since `sinceMs`, not counting jumps of the clocks. */
 export function hasElapsed(context: ScheduleContext, sinceMs: number, durationMs: number): boolean {
   return retentionTimeMs(timeJumpsOf(context.state), sinceMs, context) >= sinceMs + durationMs;
 }
@@ -61,13 +67,16 @@ export function derivedGidOf(context: ScheduleContext, trigger: TriggerId): stri
   return gidOf(trigger, use.count);
 }
 
-/** Whether a repeat of the id must get a gid that it has had, even if that run was dropped. */
+/**
+ * Whether the id was given a derived gid within `REPEAT_MS`. A repeat must then get the same gid,
+ * even if the earlier run was dropped.
+ */
 export function hasDerivedGid(context: ScheduleContext, trigger: TriggerId): boolean {
   const use = lastUseOf(context.state, trigger);
   return use !== undefined && !hasElapsed(context, use.timeMs, REPEAT_MS);
 }
 
-/** Records that the id queues a run, and returns its gid. */
+/** Records that a trigger with this id queues a run, and returns the run's gid. */
 export function recordUse(context: ScheduleContext, trigger: TriggerId): string {
   const { state, timeMs } = context;
   const last = lastUseOf(state, trigger);
@@ -79,7 +88,7 @@ export function recordUse(context: ScheduleContext, trigger: TriggerId): string 
   return gidOf(trigger, count);
 }
 
-/** A repeat then queues the run again, under the same gid. */
+/** Records that the run was dropped, so that a repeat queues it again under the same gid. */
 export function recordDrop(state: MutableState, trigger: TriggerId, gid: string): void {
   const use = lastUseOf(state, trigger);
   if (use !== undefined && gidOf(trigger, use.count) === gid)

@@ -1,9 +1,11 @@
-// The idempotency keys of the triggers whose gids have their time; trigger-ids.ts has the others.
-// They outlive their schedule, because a request can be retried after it was deleted and declared again.
+// The idempotency keys of the triggers whose gids contain their time. trigger-ids.ts handles the
+// triggers whose gids derive from their id. The keys outlive their schedule, because a request can
+// be retried after the schedule was deleted and declared again.
 //
 // Invariants
 //   OQ11. A repeat of a trigger within `REPEAT_MS` queues no second run.
-//   OQ12. If its run was dropped, and certainly has not started, a repeat queues it again.
+//   OQ12. If a trigger's run was dropped, and certainly has not started, a repeat of the trigger
+//         queues the run again.
 
 import {
   Journal,
@@ -16,7 +18,10 @@ import {
 import { type QueuedRun, restoreIndexOf, type Schedule, type ScheduleContext } from './schedule.ts';
 import { EXPIRED_PER_TRIGGER_MAX, hasElapsed, REPEAT_MS, recordDrop } from './trigger-ids.ts';
 
-/** A schedule's record also has its last triggers. Data from before 1.0.0-rc.2 has them only there. */
+/**
+ * A schedule's record also lists this many of its last triggers. Data from before 1.0.0-rc.2 has
+ * the triggers only in that list.
+ */
 const IN_SCHEDULE_MAX = 8;
 
 interface Trigger {
@@ -32,7 +37,10 @@ function storedGidOf(state: ReadableState, id: string, requestId: string): strin
   return readDocument(state, scheduleTriggerKey(id, requestId)) as string | undefined;
 }
 
-/** A dropped trigger that was repeated has a later run, which keeps the key. */
+/**
+ * Deletes the key only if it still names this gid. If a dropped trigger was repeated, the key
+ * belongs to the later run.
+ */
 function deleteKey(state: MutableState, { id, requestId, gid }: Omit<Trigger, 'timeMs'>): void {
   if (storedGidOf(state, id, requestId) === gid) state.delete(scheduleTriggerKey(id, requestId));
 }
@@ -47,7 +55,8 @@ export function triggeredGidOf(
   const gid =
     storedGidOf(state, id, requestId) ??
     triggers.find((trigger) => trigger.requestId === requestId)?.gid;
-  // Only later triggers delete a key, so its gid tells its age, rounded down to seconds.
+  // An expired key stays until a later trigger deletes it, so its age is checked here. The gid
+  // contains the trigger's time, rounded down to seconds.
   const timeMs = Date.parse(/@(.*Z)/.exec(gid ?? '')?.[1] ?? '') + 1_000 + aheadOfWallMs;
   return Number.isNaN(timeMs) || !hasElapsed(context, timeMs, REPEAT_MS) ? gid : undefined;
 }
@@ -64,7 +73,7 @@ export function rememberTrigger(
     ...triggers.filter((trigger) => trigger.requestId !== requestId),
     { requestId, gid },
   ];
-  // Those that an older leader has queued have no key yet.
+  // The triggers that a leader of an older release has queued have no key yet, so they get one now.
   for (const trigger of all) {
     if (trigger.requestId !== requestId && storedGidOf(state, id, trigger.requestId) !== undefined)
       continue;

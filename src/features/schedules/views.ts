@@ -1,5 +1,5 @@
-// A schedule as /v1 shows it. Of its transaction it shows only what a viewer sees of any: the name,
-// the labels, and URLs without their secrets.
+// A schedule as the /v1 API shows it. Of the schedule's transaction, the view shows only what a
+// viewer may see of any transaction: the name, the labels, and the URLs without their secrets.
 
 import { messageOf } from '../../base/errors.ts';
 import type { ResponseOf } from '../../contract/index.ts';
@@ -45,7 +45,7 @@ function restoredMsAt(state: ReadableState, nowMs: number): number {
   return totalsOf(state).restore?.releasedMs ?? 0;
 }
 
-/** Clocks that were ahead have taken the cursor with them. */
+/** Whether the cursor is in the future, because it advanced while the clocks were ahead. */
 function isAhead({ cursorMs }: Schedule, nowMs: number): boolean {
   return cursorMs > nowMs + AHEAD_MS_MAX;
 }
@@ -63,7 +63,10 @@ export function unreadableText(error: unknown): string {
   return `this node cannot compute the times of the schedule: ${messageOf(error)}`;
 }
 
-/** The next occurrences that can start. A node that lacks the time zone must still show the rest. */
+/**
+ * Returns the next occurrences that can start. If this node does not know the time zone, returns a
+ * problem instead of throwing, so that the rest of the schedule can still be shown.
+ */
 function upcomingOf(
   state: ReadableState,
   schedule: Schedule,

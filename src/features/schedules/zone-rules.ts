@@ -1,16 +1,18 @@
-// Keeps the identity of an occurrence when the rules of its time zone change, as they do with an
-// update of Node.js, or between the nodes of a cluster.
+// Keeps the identity of an occurrence when the rules of its time zone change with an update of
+// Node.js, or differ between the nodes of a cluster.
 //
 // Invariant
-//   OQ16. A local time has one run. The stored next occurrence keeps its instant, and so its gid, and
-//         the one after it is that with the next local time.
+//   OQ16. Each local time has one run. The stored next occurrence keeps its instant, and so its
+//         gid. The occurrence after it is the one with the next local time.
 
 import { isOccurrence, occurrenceAfter, offsetsOfSpec, wallMsAt } from './calendar.ts';
 import { endOfGap } from './clock-gap.ts';
 import type { LocalTime, Schedule, Spec } from './schedule.ts';
 
 const HOUR_MS = 3_600_000;
-/** By how much the rules of zones change, the most likely first. */
+/**
+ * The amounts by which a change of a zone's rules can shift an occurrence, the most likely first.
+ */
 const SHIFTS_MS = [0, 1, -1, 0.5, -0.5, 2, -2, 3, -3].map((hours) => hours * HOUR_MS);
 const EVERY_HOUR = /^@hourly|^\s*\S+\s+[*?](?:\/1)?\s/;
 
@@ -19,7 +21,10 @@ export interface Next {
   readonly nextLocal: LocalTime | undefined;
 }
 
-/** The first occurrence after `afterMs`. One that new rules have moved behind the cursor follows it. */
+/**
+ * Returns the first occurrence after `afterMs`. If new rules have moved that occurrence to or
+ * before the cursor, it is placed one second after the cursor.
+ */
 export function nextAfter(spec: Spec, afterMs: number, cursorMs = afterMs): Next {
   const timeMs = occurrenceAfter(spec, afterMs);
   const nextMs = timeMs > cursorMs ? timeMs : cursorMs + 1_000;
@@ -27,7 +32,7 @@ export function nextAfter(spec: Spec, afterMs: number, cursorMs = afterMs): Next
   return { nextMs, nextLocal };
 }
 
-/** How much later the next occurrence is by this node's rules than it is stored. */
+/** How much later the next occurrence is by this node's time zone rules than its stored time. */
 export function shiftOf({ spec, nextMs, nextLocal }: Schedule): number {
   const offsetAt = offsetsOfSpec(spec);
   if (!('cron' in spec) || offsetAt === undefined || nextMs === null) return 0;
@@ -37,7 +42,8 @@ export function shiftOf({ spec, nextMs, nextLocal }: Schedule): number {
   const nearMs = wallMs - offsetAt(nextMs);
   if (nearMs === nextMs) return 0;
   const shiftMs = (endOfGap(offsetAt, wallMs) ?? wallMs - offsetAt(nearMs)) - nextMs;
-  // As in daylight saving, such a schedule runs in every hour that passes.
+  // A schedule for every hour runs in each hour that passes, as it does when daylight saving begins
+  // or ends. So whole hours of the shift are ignored.
   return EVERY_HOUR.test(spec.cron) ? shiftMs % HOUR_MS : shiftMs;
 }
 
