@@ -31,7 +31,7 @@ function firstSigner(text: string) {
     return { sign: serviceSignerOf([key, ...others], key.iss), principals: [key.iss] };
   if (key?.sub === undefined)
     throw new Error(
-      "its first key needs a sub: the program's name. Create or export the keys with --worker NAME",
+      "its first key names no program. If these are the nodes' keys, a program must not have them. Create or export the program's keys with --worker NAME",
     );
   return { sign: signerOf(key, key.sub), principals: [key.sub] };
 }

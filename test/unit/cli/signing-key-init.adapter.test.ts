@@ -136,6 +136,11 @@ it('says why a public key, or an export without a name, cannot sign', async () =
   expect(existsSync('shop-keys.json')).toBe(false);
 });
 
+it("tells a program that it has been given the nodes' keys", async () => {
+  await run(`init shop --audience ${SHOP}`);
+  expect(() => signedByProgram('cluster-keys.json', SHOP)).toThrow("the nodes' keys");
+});
+
 it('exports the keys of every origin in the audience', async () => {
   await run(`init shop --audience ${SHOP},${BANK}`);
   await run(`init bank --audience ${BANK}`);

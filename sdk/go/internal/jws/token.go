@@ -80,7 +80,7 @@ func ParseSigner(text string) (Signer, error) {
 	case keys[0].aud != "" && keys[0].iss != "":
 		return Signer{keys[0].iss, keys}, nil
 	case keys[0].Sub == "":
-		return Signer{}, errors.New("its first key needs a sub: the program's name. Create or export the keys with --worker NAME")
+		return Signer{}, errors.New("its first key names no program. If these are the nodes' keys, a program must not have them. Create or export the program's keys with --worker NAME")
 	case !keys[0].signsAll():
 		return Signer{}, fmt.Errorf("the key %q is a service's, and cannot sign", keys[0].kid)
 	}

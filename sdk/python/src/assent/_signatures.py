@@ -180,8 +180,9 @@ class Signer:
                 return
             require(
                 keys[0].subject,
-                "its first key needs a sub: the program's name."
-                " Create or export the keys with --worker NAME",
+                "its first key names no program."
+                " If these are the nodes' keys, a program must not have them."
+                " Create or export the program's keys with --worker NAME",
             )
             require(keys[0].can_sign, "its first key is a service's, and cannot sign")
 

@@ -29,8 +29,8 @@ public final class Signer {
               }
               Checks.require(
                   !set.get(0).subject().isEmpty(),
-                  "its first key needs a sub: the program's name. Create or export the keys with"
-                      + " --worker NAME");
+                  "its first key names no program. If these are the nodes' keys, a program must"
+                      + " not have them. Create or export the program's keys with --worker NAME");
               Checks.require(
                   set.get(0).signing() != null, "its first key is a service's, and cannot sign");
             });
