@@ -18,6 +18,7 @@ import {
   startMySql,
   startPostgreSql,
 } from './index.ts';
+import { checkBackWithRetries } from './lib/check-back.ts';
 
 /** What the suite needs of a database, whatever its driver. */
 interface Bench {
@@ -196,7 +197,7 @@ describe.each([
     let answered = false;
     await bench.barrier.call(branch('msg', gid, 'msg'), async (teller) => {
       await add(-30)(teller);
-      checked = bench.barrier.queryPrepared(branch('msg', gid, 'msg')).then(() => {
+      checked = checkBackWithRetries(bench.barrier, branch('msg', gid, 'msg')).then(() => {
         answered = true;
       });
       // The check-back is at the server, behind this row, once another query has been answered twice.

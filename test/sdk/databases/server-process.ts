@@ -174,7 +174,8 @@ export class ServerProcess {
 
   async stop(): Promise<void> {
     process.off('exit', this.#killAtExit);
-    const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOPPED_WITHIN_MS);
+    const child = this.#child;
+    const timer = setTimeout(() => child?.kill('SIGKILL'), STOPPED_WITHIN_MS);
     await this.#end(this.#command.discardSignal ?? this.#command.stopSignal);
     clearTimeout(timer);
     await rm(this.#command.directory, { recursive: true, force: true });

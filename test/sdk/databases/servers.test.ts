@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { Redis } from 'ioredis';
 import { createConnection } from 'mysql2/promise';
 import pg from 'pg';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { startMariaDb, startPostgreSql, startRedis } from './index.ts';
 
 it('MariaDB starts, keeps its data across a kill, and stops', async ({ skip }) => {
@@ -43,6 +43,7 @@ it('PostgreSQL starts with prepared transactions allowed, and stops', async ({ s
 it('PostgreSQL stops without an error for a pool that has ended', async ({ skip }) => {
   const server = await startPostgreSql();
   if (server.kind === 'skipped') return skip(server.reason);
+  onTestFinished(() => server.stop());
   const errors: string[] = [];
   const pool = new pg.Pool({ connectionString: server.url });
   pool.on('error', (error) => errors.push(error.message));

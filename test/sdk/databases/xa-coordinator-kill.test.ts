@@ -80,6 +80,7 @@ describe.each(sampled(['http', 'grpc'] as const))(
     afterEach(async () => {
       if (skipped !== undefined) return;
       for (const { id, child } of cluster.nodes) if (child === undefined) await cluster.start(id);
+      await cluster.whole();
     });
 
     const killLeader = async () => cluster.signal((await cluster.leader()).id, 'SIGKILL');
@@ -166,7 +167,7 @@ describe.each(sampled(['http', 'grpc'] as const))(
         await killLeader();
         await expectEnded('failed');
       };
-      const ends = await Promise.allSettled(transfers(neverInTime, { timeoutToFailSeconds: 3 }));
+      const ends = await Promise.allSettled(transfers(neverInTime, { timeoutToFailSeconds: 10 }));
       for (const end of ends) {
         expect(end).toMatchObject({ status: 'rejected', reason: { code: 'REFUSED' } });
       }

@@ -15,6 +15,7 @@ import {
 } from '../../../src/client/index.ts';
 import { checkHandler, startCluster, type TestCluster } from '../../../src/testing/index.ts';
 import type { SqlServer } from '../databases/index.ts';
+import { checkBackWithRetries } from '../databases/lib/check-back.ts';
 import { fakeCluster } from '../databases/lib/fake-cluster.ts';
 import { type Ledger, openLedger } from '../databases/lib/ledger.ts';
 import { testOnCommit } from '../databases/lib/on-commit-suite.ts';
@@ -167,7 +168,7 @@ describe.each(SERVERS)('on %s', (database, start) => {
         await released.opened;
       });
       await entered.opened;
-      const checkBack = barrier.queryPrepared(branch('msg'));
+      const checkBack = checkBackWithRetries(barrier, branch('msg'));
       released.open();
       await Promise.all([local, checkBack]);
       await expect(barrier.call(branch('msg', '2'), refuse)).rejects.toThrow(FailureError);

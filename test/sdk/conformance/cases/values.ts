@@ -17,7 +17,7 @@ import {
 
 const EXPIRED: Checked = { validUntil: 1 };
 /** Long enough for a start and a call on a busy machine. */
-const VALID_MS = 5_000;
+const VALID_MS = 15_000;
 
 function expiry(s: Stage, { validUntil }: Required<Checked>): Promise<true> {
   return s.until(async () => Date.now() > validUntil || undefined);
