@@ -47,7 +47,8 @@ it('PostgreSQL stops without an error for a pool that has ended', async ({ skip 
   const errors: string[] = [];
   const pool = new pg.Pool({ connectionString: server.url });
   pool.on('error', (error) => errors.push(error.message));
-  const [{ pid }] = (await pool.query('SELECT pg_backend_pid() AS pid')).rows;
+  const { rows } = await pool.query<{ pid: number }>('SELECT pg_backend_pid() AS pid');
+  const { pid } = rows[0]!;
   const status = () => readFileSync(`/proc/${pid}/status`, 'utf8');
   process.kill(pid, 'SIGSTOP');
   await expect.poll(status).toMatch(/^State:\s+T/m);
