@@ -8,7 +8,8 @@
 //        leaders propose it.
 //   OQ2. The cursor passes an occurrence only with a run, or with a record of why it has none.
 //   OQ3. No occurrence starts before its time by the wall clocks. A schedule starts at most one run
-//        in `START_INTERVAL_MS`, so an outage or a jump of the clocks causes no burst.
+//        in `START_INTERVAL_MS`, so an outage or a jump of the clocks causes no burst. Only a
+//        request, such as a trigger, can start the next run sooner.
 //   OQ4. After a restore, a run that the old cluster may have started starts only on request.
 //   OQ5. A run is a request of the schedule's owner. No run starts once that token is revoked.
 //   OQ10. A schedule from a backup starts no occurrence until it is resumed.
