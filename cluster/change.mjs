@@ -60,6 +60,15 @@ async function check(id) {
   }
 }
 
+/** A node of the previous release takes its own cluster version for the goal, and reports success. */
+async function checkFinalized(clusterVersion) {
+  const { status, body: list } = await insist('/v1/members', { timeoutMs: LIST_MS_MAX });
+  if (status !== 200) fail(EXIT.unknown, list.message);
+  if (list.members.some(({ clusterVersionMax }) => clusterVersionMax > clusterVersion))
+    fail(EXIT.refused, `refused: some nodes support no cluster version above ${clusterVersion}`);
+  console.log(`the cluster version is ${clusterVersion}`);
+}
+
 async function showProgress() {
   for (;;) {
     await delay(PROGRESS_EVERY_MS);
@@ -100,7 +109,7 @@ async function change() {
   }
   if (voters)
     console.log(`voters: ${voters.join(', ')}; learners: ${learners.join(', ') || 'none'}`);
-  if (target.endsWith('/finalize')) console.log(`the cluster version is ${clusterVersion}`);
+  if (target.endsWith('/finalize')) await checkFinalized(clusterVersion);
 }
 
 await (method === 'check' ? check(target) : change());

@@ -3,8 +3,32 @@
 
 import { reportsOf } from '../cluster.ts';
 import { command } from '../definition.ts';
+import { Failure } from '../failure.ts';
 import { flag, integer, optional } from '../parameters.ts';
+import type { Session } from '../session.ts';
 import { awaitChange, changeOptions, confirmationText, leaderText } from './members.ts';
+
+/**
+ * Checks the members first, because a node of the previous release takes its own cluster version
+ * for the goal, and reports success without a change. @throws Failure
+ */
+async function finalizePlan(session: Session): Promise<string> {
+  const { members, clusterVersion } = await session.cluster.call('GET /v1/members', {});
+  const reachable = members.filter(({ clusterVersionMax }) => clusterVersionMax !== undefined);
+  const notUpgraded = reachable
+    .filter(({ clusterVersionMax = 0 }) => clusterVersionMax <= clusterVersion)
+    .map(({ id }) => id);
+  if (notUpgraded.length > 0 && notUpgraded.length < reachable.length) {
+    const message = `the cluster version stays ${clusterVersion}, because these nodes are not upgraded yet: ${notUpgraded.join(', ')}`;
+    throw new Failure('notPossible', 'NOT_POSSIBLE', message, 'Upgrade every node first.');
+  }
+  return await confirmationText(
+    notUpgraded.length === 0
+      ? 'The cluster version will be raised. Nodes cannot be downgraded afterwards.'
+      : `No reachable node supports a higher cluster version than ${clusterVersion}.`,
+    session,
+  );
+}
 
 export const RAFT_COMMANDS = [
   command({
@@ -88,11 +112,7 @@ export const RAFT_COMMANDS = [
     },
     prints: ['POST /v1/upgrade/finalize'],
     needsConfirmation: true,
-    plan: (_input, session) =>
-      confirmationText(
-        'The cluster version will be raised. Nodes cannot be downgraded afterwards.',
-        session,
-      ),
+    plan: (_input, session) => finalizePlan(session),
     run: ({ acceptUnreachable, ...options }, session) =>
       awaitChange(options, session, (fields, callOptions) =>
         session.cluster.call(

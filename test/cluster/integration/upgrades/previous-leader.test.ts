@@ -1,8 +1,9 @@
 // Until an upgrade is finalized, a node of the previous release may lead again. It must understand every
-// wait that today's leader has stored.
+// wait that today's leader has stored, and must not make an early finalization look successful.
 
 import { expect, it, onTestFinished } from 'vitest';
 import type { ResponseOf } from '../../../../src/contract/index.ts';
+import { assent } from '../../../support/command.ts';
 import { previousRelease } from '../../../support/releases.ts';
 import { v1At } from '../../../support/v1.ts';
 import { Participant } from '../lib/participant.ts';
@@ -81,4 +82,24 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
   expect(['unproven', 'unmarked', 'unresolved'].map((gid) => service.callsOf(gid).length)).toEqual([
     1, 1, 1,
   ]);
+});
+
+it('finalizing fails through a node that is not upgraded', {
+  timeout: HANGS_AFTER_MS,
+}, async () => {
+  const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
+  onTestFinished(() => cluster.destroy(), HANGS_AFTER_MS);
+  await cluster.run(`ASSENT_BUILD=${previousRelease()} cluster/up.sh`);
+  const throughNode1 = { ASSENT_ENDPOINTS: `http://127.0.0.1:${cluster.basePort}` };
+  const finalize = (option: string) => assent(`upgrade finalize --wide ${option}`, throughNode1);
+  expect((await finalize('--dry-run')).stdout).toMatch(/No\s+reachable\s+node\s+supports/);
+
+  await cluster.run(`cluster/stop.sh 3
+    echo checkout > "$ASSENT_CLUSTER_DATA/node-3/build"
+    cluster/start.sh 3
+    assent member wait --healthy`);
+  const { code, stderr } = await finalize('--yes');
+  expect([code, stderr]).toEqual([7, expect.stringContaining('not upgraded yet: 1, 2')]);
+  const script = await cluster.attempt('cluster/upgrade.sh --finalize');
+  expect([script.code, script.output]).toEqual([1, expect.stringContaining('refused: ')]);
 });
