@@ -61,12 +61,13 @@ async function check(id) {
 }
 
 /** A node of the previous release takes its own cluster version for the goal, and reports success. */
-async function checkFinalized(clusterVersion) {
+async function checkUpgraded() {
   const { status, body: list } = await insist('/v1/members', { timeoutMs: LIST_MS_MAX });
   if (status !== 200) fail(EXIT.unknown, list.message);
-  if (list.members.some(({ clusterVersionMax }) => clusterVersionMax > clusterVersion))
-    fail(EXIT.refused, `refused: some nodes support no cluster version above ${clusterVersion}`);
-  console.log(`the cluster version is ${clusterVersion}`);
+  const { members, clusterVersion } = list;
+  const ids = members.filter((one) => one.clusterVersionMax <= clusterVersion).map(({ id }) => id);
+  if (ids.length > 0 && members.some((one) => one.clusterVersionMax > clusterVersion))
+    fail(EXIT.refused, `refused: these nodes are not upgraded yet: ${ids.join(', ')}`);
 }
 
 async function showProgress() {
@@ -89,6 +90,8 @@ async function showProgress() {
 }
 
 async function change() {
+  const isFinalize = target.endsWith('/finalize');
+  if (isFinalize) await checkUpgraded();
   void showProgress();
   const { status, body: said } = await insist(target, { method, body, timeoutMs: CHANGE_MS_MAX });
   const { tolerance, voters, learners, clusterVersion } = said;
@@ -109,7 +112,7 @@ async function change() {
   }
   if (voters)
     console.log(`voters: ${voters.join(', ')}; learners: ${learners.join(', ') || 'none'}`);
-  if (target.endsWith('/finalize')) await checkFinalized(clusterVersion);
+  if (isFinalize) console.log(`the cluster version is ${clusterVersion}`);
 }
 
 await (method === 'check' ? check(target) : change());

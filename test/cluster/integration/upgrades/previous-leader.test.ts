@@ -101,5 +101,5 @@ it('finalizing fails through a node that is not upgraded', {
   const { code, stderr } = await finalize('--yes');
   expect([code, stderr]).toEqual([7, expect.stringContaining('not upgraded yet: 1, 2')]);
   const script = await cluster.attempt('cluster/upgrade.sh --finalize');
-  expect([script.code, script.output]).toEqual([1, expect.stringContaining('refused: ')]);
+  expect([script.code, script.output]).toEqual([1, expect.stringContaining('yet: 1, 2')]);
 });
