@@ -11,7 +11,7 @@
 //   LN2. While no step ends, `fit` grows. So steps that wait for each other all get to run.
 //   LN3. If fewer runs do not make a step quicker, its longer duration becomes the normal duration.
 //   LN4. A few quick steps, such as cache hits, neither prevent nor undo that rise of the normal
-//        duration. A step that overtakes others does not change the normal duration.
+//        duration. Once that duration is known, a step that overtakes others does not change it.
 
 /** The lower bound and the initial value of a worker's limit on the runs of one workflow. */
 export const RUNS_MIN = 8;
@@ -194,8 +194,8 @@ export class StepLine {
     const { length } = this;
     if (length === 0 || (this.#isStep && this.baseMs >= SLOW_MS)) return Number.POSITIVE_INFINITY;
     if (this.#isStep && nowMs >= Math.max(this.#growsAtMs, this.#shared.endedAtMs + SILENCE_MS)) {
-      // No step has ended for a while, so `fit` grows (LN2). If this step has ended before, `fit`
-      // grows slowly, because the step's database may only be stalled.
+      // No step has ended for a while, so `fit` grows (LN2). If this step has ended before at this
+      // worker, `fit` grows slowly, because the step's database may only be stalled.
       const added = this.#baseMs === undefined ? length : RUNS_INITIAL;
       this.#fit = Math.max(this.#fit, length + added);
       this.#growsAtMs = nowMs + SILENCE_MS;

@@ -6,8 +6,8 @@
 import type { Audience } from './wait-list.ts';
 
 /**
- * Throttled items block their audience for at most this long, so that the backlog moves on if the
- * scheduler never evaluates an item again, for example because the item is damaged.
+ * Throttled items block their audience for at most this long after the last item was added, so that
+ * the backlog moves on if the scheduler never evaluates an item again, such as a damaged item.
  */
 const BLOCK_MS = 5_000;
 

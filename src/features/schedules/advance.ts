@@ -8,10 +8,10 @@
 //        leaders propose it.
 //   OQ2. The cursor passes an occurrence only with a run, or with a record of why it has none.
 //   OQ3. No occurrence starts before its time by the wall clocks. A schedule starts at most one run
-//        in `START_INTERVAL_MS`, so an outage or a jump of the clocks causes no burst. Only a
-//        request, such as a trigger, can start the next run sooner.
+//        in `START_INTERVAL_MS`, so an outage or a jump of the clocks causes no burst. The next
+//        run can start sooner only after a trigger or a backfill, or after the end of their run.
 //   OQ4. After a restore, a run that the old cluster may have started starts only on request.
-//   OQ5. A run is a request of the schedule's owner. No run starts once that token is revoked.
+//   OQ5. A run is a request of the schedule's owner, so none starts once its token is revoked.
 //   OQ10. A schedule from a backup starts no occurrence until it is resumed.
 //   OQ17. Occurrences and queued runs take turns, so that neither can starve the other.
 //   OQ19. A backfill repeats a rolled-back run only if that run still counts as rolled back. An
