@@ -90,7 +90,7 @@ describe.each([
     if (pid === undefined || stdout === null) throw new Error('the sender did not start');
     const ended = once(child, 'exit');
     // However slow the sender is, no check-back is answered while it lives.
-    service.door = async () => void (await ended);
+    service.door = () => ended.then(() => undefined);
     const [line] = await Promise.race([
       once(createInterface({ input: stdout }), 'line'),
       ended.then(() => ['it ended by itself']),

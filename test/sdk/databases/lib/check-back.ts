@@ -14,7 +14,8 @@ export async function checkBackWithRetries(
   for (let attempt = 1; ; attempt += 1) {
     const startedMs = performance.now();
     try {
-      return await barrier.queryPrepared(branch);
+      await barrier.queryPrepared(branch);
+      return;
     } catch (error) {
       const hasWaited = performance.now() - startedMs >= 1_000 * LOCK_WAIT_SECONDS;
       if (!(error instanceof OngoingError && hasWaited && attempt < ATTEMPTS_MAX)) throw error;
