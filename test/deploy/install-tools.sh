@@ -4,7 +4,7 @@
 set -euo pipefail
 folder="${1:?usage: test/deploy/install-tools.sh FOLDER}"
 packages=(kubernetes-helm==4.2.0)
-# The smoke test of the chart needs no more.
+# The blocks of the manual need no more.
 [[ -n "${ONLY_HELM:-}" ]] || packages+=(kubernetes-server==1.34.3 kubernetes-client==1.34.3 docker-compose==5.5.1
   minio-server==2025.01.20.14.49.07 rclone==1.73.3 consul==1.7.3 syft==1.44.0)
 micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "${packages[@]}"

@@ -50,9 +50,7 @@ const submitTo = (url: string, timeoutMs: number) =>
   });
 
 describe('killing', () => {
-  it(`loses nothing while the leader is killed ${KILLS} times under ${CLIENTS} clients`, {
-    tags: 'smoke',
-  }, async () => {
+  it(`loses nothing while the leader is killed ${KILLS} times under ${CLIENTS} clients`, async () => {
     const cluster = await threeNodes();
     const run = await transfers(cluster, CLIENTS);
     await run.progress(200, 30_000);

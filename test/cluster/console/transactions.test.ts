@@ -238,9 +238,7 @@ describe('bulk repairs', () => {
 });
 
 describe('one transaction', () => {
-  it('shows foreign text as text, gives a curl that repeats the call, and is edited, aborted and resolved', {
-    tags: 'smoke',
-  }, async () => {
+  it('shows foreign text as text, gives a curl that repeats the call, and is edited, aborted and resolved', async () => {
     const { service, target, urls, untilStuck } = await failing();
     const gid = `one'$(id)%41${MARKUP}`;
     const payload = `@'$(id)\n${MARKUP}\u202e`;

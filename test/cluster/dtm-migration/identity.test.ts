@@ -169,9 +169,7 @@ describe.each(SERVERS)('on %s', (kind) => {
   });
 });
 
-it('on bolt, a store belongs to one cluster, which can also adopt it when it is sealed', {
-  tags: 'smoke',
-}, async () => {
+it('on bolt, a store belongs to one cluster, which can also adopt it when it is sealed', async () => {
   const [first, second] = await Promise.all([startAssent(), startAssent()]);
   const path = recordedBolt();
   const [store, other] = [path, recordedBolt()].map((one) => ({ options: `--bolt-file ${one}` }));

@@ -39,9 +39,7 @@ const usual = requestTo(
   fc.constantFrom('dtmsvr/submit', 'dtmsvr/abort', 'json-rpc').map((path) => `/api/${path}`),
 );
 
-it('a connection executes no request that it does not respond to, and keeps nothing', {
-  tags: 'smoke',
-}, async () => {
+it('a connection executes no request that it does not respond to, and keeps nothing', async () => {
   const { converse, coordinator, logger, metrics } = await startHttpPort();
   const request = sometimesDamaged(
     usual.map(({ head, body }) => latin1(head + body)),

@@ -96,7 +96,7 @@ function call(id: number): fc.Arbitrary<Buffer> {
 
 const calls = fc.tuple(call(1), call(3), call(5)).map((all) => joined([SETTINGS, ...all]));
 
-it('the gRPC port closes each connection, and keeps nothing of it', { tags: 'smoke' }, async () => {
+it('the gRPC port closes each connection, and keeps nothing of it', async () => {
   const { port, metrics, logger, coordinator } = await startGrpcPort();
   const turns = fc.nat(30);
   const input = sometimesDamaged(calls, TOKENS);

@@ -8,7 +8,7 @@ import { RULES } from '../monitoring/rules.ts';
 /** The alerts that fire only in promtool, each with the reason why no drill can provoke it. */
 const NOT_DRILLED: Readonly<Record<string, string>> = {};
 
-it('every alert is either drilled or listed with its reason', { tags: 'smoke' }, () => {
+it('every alert is either drilled or listed with its reason', () => {
   const drilled = readdirSync(import.meta.dirname)
     .map((name) => readFileSync(join(import.meta.dirname, name), 'utf8'))
     .flatMap((text) => text.match(/^ +(?:await )?site\.raises\(\s*\[[^\]]*/gm) ?? [])

@@ -134,7 +134,7 @@ it.each(NODES)('import and require load one copy on %s', async (program) => {
   expect(outcome).toBe('exit 0\ntrue\ntrue\ntrue\n');
 });
 
-it("the four copies know each other's errors", { tags: 'smoke' }, async () => {
+it("the four copies know each other's errors", async () => {
   const code = `import { createRequire } from 'node:module';
     const names = ['assent/client', 'assent-client'];
     const imported = await Promise.all(names.map((name) => import(name)));
@@ -145,18 +145,14 @@ it("the four copies know each other's errors", { tags: 'smoke' }, async () => {
   expect(await node(written('copies.mjs', code))).toBe('exit 0\n4 16 0\n');
 });
 
-it.each(['esm', 'cjs'] as const)(
-  'the client is bundled as %s, without gRPC',
-  { tags: 'smoke' },
-  async (format) => {
-    const contents = `import { newGid } from 'assent-client';
+it.each(['esm', 'cjs'] as const)('the client is bundled as %s, without gRPC', async (format) => {
+  const contents = `import { newGid } from 'assent-client';
     console.log(newGid === require('assent-client').newGid, typeof newGid());`;
-    const outfile = join(bare, format === 'esm' ? 'bundle.mjs' : 'bundle.cjs');
-    const stdin = { contents, resolveDir: bare };
-    buildSync({ stdin, outfile, format, bundle: true, minify: true, platform: 'node' });
-    expect(await node(outfile, bare)).toBe('exit 0\ntrue string\n');
-  },
-);
+  const outfile = join(bare, format === 'esm' ? 'bundle.mjs' : 'bundle.cjs');
+  const stdin = { contents, resolveDir: bare };
+  buildSync({ stdin, outfile, format, bundle: true, minify: true, platform: 'node' });
+  expect(await node(outfile, bare)).toBe('exit 0\ntrue string\n');
+});
 
 it.each(NODES)(
   'the tests of testing-applications.md pass under Jest without a configuration, on %s',

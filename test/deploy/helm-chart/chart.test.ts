@@ -1,5 +1,4 @@
 // What the chart makes and refuses, without a cluster.
-// @module-tag smoke
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,4 @@
 // What can be said of the rules and the dashboards without a cluster.
-// @module-tag smoke
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

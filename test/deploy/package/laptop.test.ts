@@ -24,10 +24,9 @@ beforeAll(async () => {
 afterAll(() => rmSync(directory, { recursive: true }));
 
 for (const [name, system] of Object.entries(SYSTEMS)) {
-  const tags = name === 'Windows in Developer Mode' ? ['smoke'] : [];
   const envOf = () => ({ ...process.env, ...system, PATH });
 
-  it(`the node, the SDK, the CLI and the test kit work on ${name}`, { tags }, async () => {
+  it(`the node, the SDK, the CLI and the test kit work on ${name}`, async () => {
     const url = await followFirstFiveMinutes(project, envOf());
     const assent = (words: string) =>
       type(`node_modules/.bin/assent ${words}`, project, { ...envOf(), ASSENT_ENDPOINTS: url });
@@ -72,12 +71,12 @@ for (const [name, system] of Object.entries(SYSTEMS)) {
     expect(await node.says('')).not.toContain('not deleted');
   });
 
-  it(`the install script has no warning on ${name}`, { tags }, async () => {
+  it(`the install script has no warning on ${name}`, async () => {
     expect(await type(manifest(installed).scripts!['postinstall']!, installed, envOf())).toBe('');
   });
 }
 
-it("npm 12 accepts the README's install from a git URL", { tags: 'smoke' }, async () => {
+it("npm 12 accepts the README's install from a git URL", async () => {
   // An empty package, because fresh-clone.test.ts takes minutes to build the real one.
   const repository = mkdtempSync(join(directory, 'repository-'));
   writeFileSync(join(repository, 'package.json'), '{ "name": "assent", "version": "0.0.1" }');

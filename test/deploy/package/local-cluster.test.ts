@@ -7,7 +7,7 @@ import { followQuickStartOnMacOs } from './quick-start.ts';
 
 const SHORT = { SECONDS_OF_LOAD: '1' };
 
-it("the README's quick start runs on macOS", { tags: 'smoke' }, async () => {
+it("the README's quick start runs on macOS", async () => {
   await followQuickStartOnMacOs(ROOT, { ...SHORT, NODES: '1' });
 });
 

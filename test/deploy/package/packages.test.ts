@@ -101,9 +101,7 @@ async function compiledConsumer(): Promise<string> {
 }
 
 describe('the package assent', () => {
-  it('is smaller than 5 MB, with the files for platforms and the runbook', {
-    tags: 'smoke',
-  }, () => {
+  it('is smaller than 5 MB, with the files for platforms and the runbook', () => {
     expect(statSync(tarball).size).toBeLessThan(5_000_000);
     const wanted = [
       'deploy/systemd/assent.service',
@@ -126,7 +124,7 @@ describe('the package assent', () => {
   });
 
   // A declaration can name an @internal member, which the build strips.
-  it('has declarations that compile without skipLibCheck', { tags: 'smoke' }, async () => {
+  it('has declarations that compile without skipLibCheck', async () => {
     const project = join(prefix, 'lib');
     const program =
       "export * as client from 'assent/client';\nexport * as kit from 'assent/testing';\n";
@@ -142,7 +140,7 @@ describe('the package assent', () => {
     expect(errors).toBe('');
   });
 
-  it('brings the versions of the lock file, and nothing for development', { tags: 'smoke' }, () => {
+  it('brings the versions of the lock file, and nothing for development', () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as {
       readonly packages: Record<string, Manifest & { readonly dev?: true }>;
     };
@@ -175,44 +173,40 @@ describe('the package assent', () => {
     expect(tooNew.map(({ name, version, engines }) => [name, version, engines])).toEqual([]);
   });
 
-  it.each(NODES)(
-    'serves the saga of its greeting and the console, on %s',
-    { tags: 'smoke' },
-    async (program) => {
-      const version = (await run(program, ['--version'], directory)).trim();
-      const env = onlyPath(program);
-      const { flags, url } = await freePortFlags();
-      const beganMs = performance.now();
-      const node = dev(flags, env);
-      const greeting = await node.says('Ctrl+C');
-      const follow = (step: RegExp) => run('sh', ['-c', step.exec(greeting)![0]], directory, env);
-      expect(await follow(/curl [^']*'[^']*'/)).toContain('SUCCESS');
-      const tookMs = performance.now() - beganMs;
-      const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
-      process.stdout.write(
-        `Node ${version}: the first saga ended ${seconds(tookMs)} after the start, and ${seconds(installMs + tookMs)} with the install\n`,
-      );
-      expect(await follow(/assent txn .*/)).toContain('succeed');
+  it.each(NODES)('serves the saga of its greeting and the console, on %s', async (program) => {
+    const version = (await run(program, ['--version'], directory)).trim();
+    const env = onlyPath(program);
+    const { flags, url } = await freePortFlags();
+    const beganMs = performance.now();
+    const node = dev(flags, env);
+    const greeting = await node.says('Ctrl+C');
+    const follow = (step: RegExp) => run('sh', ['-c', step.exec(greeting)![0]], directory, env);
+    expect(await follow(/curl [^']*'[^']*'/)).toContain('SUCCESS');
+    const tookMs = performance.now() - beganMs;
+    const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
+    process.stdout.write(
+      `Node ${version}: the first saga ended ${seconds(tookMs)} after the start, and ${seconds(installMs + tookMs)} with the install\n`,
+    );
+    expect(await follow(/assent txn .*/)).toContain('succeed');
 
-      const page = await (await fetch(url)).text();
-      const script = await fetch(url + /\/assets\/[^"]+\.js/.exec(page)![0]);
-      expect([script.status, script.headers.has('content-encoding')]).toEqual([200, true]);
-      const plain = await fetch(script.url, { headers: { 'accept-encoding': 'identity' } });
-      expect(plain.headers.has('content-encoding')).toBe(false);
-      const code = await script.text();
-      expect(code).not.toBe('');
-      expect(await plain.text()).toBe(code);
-      await expect(fetch(url.replace('127.0.0.1', '127.0.0.2'))).rejects.toThrow();
+    const page = await (await fetch(url)).text();
+    const script = await fetch(url + /\/assets\/[^"]+\.js/.exec(page)![0]);
+    expect([script.status, script.headers.has('content-encoding')]).toEqual([200, true]);
+    const plain = await fetch(script.url, { headers: { 'accept-encoding': 'identity' } });
+    expect(plain.headers.has('content-encoding')).toBe(false);
+    const code = await script.text();
+    expect(code).not.toBe('');
+    expect(await plain.text()).toBe(code);
+    await expect(fetch(url.replace('127.0.0.1', '127.0.0.2'))).rejects.toThrow();
 
-      // With the usual pool of four, the process has about a dozen threads.
-      expect(readdirSync(`/proc/${node.pid}/task`).length).toBeGreaterThan(20);
-      expect(statSync(`/proc/${node.pid}/exe`).ino).toBe(statSync(program).ino);
-      const data = /Data +(\S+)/.exec(greeting)![1]!;
-      expect(existsSync(data)).toBe(true);
-      expect(await node.stop('SIGINT')).toBe(EXIT.ok);
-      expect(existsSync(data)).toBe(false);
-    },
-  );
+    // With the usual pool of four, the process has about a dozen threads.
+    expect(readdirSync(`/proc/${node.pid}/task`).length).toBeGreaterThan(20);
+    expect(statSync(`/proc/${node.pid}/exe`).ino).toBe(statSync(program).ino);
+    const data = /Data +(\S+)/.exec(greeting)![1]!;
+    expect(existsSync(data)).toBe(true);
+    expect(await node.stop('SIGINT')).toBe(EXIT.ok);
+    expect(existsSync(data)).toBe(false);
+  });
 
   it('asks for the size of the thread pool if it may be too late to set it', async () => {
     const env = { ...onlyPath(), NODE_OPTIONS: '--import=node:fs' };

@@ -71,7 +71,7 @@ function installed(name: RegExp): string {
   return join(packages, readdirSync(packages).find((each) => name.test(each))!);
 }
 
-it('a node that is killed by its id restarts with its data', { tags: 'smoke' }, async () => {
+it('a node that is killed by its id restarts with its data', async () => {
   const { flags, url } = await freePortFlags();
   const command = [join(bin, 'assent-node'), '--dev', '--node.dataDir=my data', ...flags];
   const options = { cwd: emptyFolder(), env: WITHOUT_NODE };
@@ -96,7 +96,7 @@ it('a node that is killed by its id restarts with its data', { tags: 'smoke' }, 
   expect(await second.stop('SIGTERM')).toBe(0);
 });
 
-it("the README's first workflow survives a kill", { tags: 'smoke' }, async () => {
+it("the README's first workflow survives a kill", async () => {
   const readme = readFileSync(join(PYTHON_SDK, 'README.md'), 'utf8');
   const { flags, url } = await freePortFlags();
   const options = { cwd: emptyFolder(), env: { ...WITHOUT_NODE, ASSENT_URL: url } };
@@ -165,7 +165,7 @@ describe('the test kit', () => {
     return folder;
   }
 
-  it('finds the wheel, and prefers it to the PATH', { tags: 'smoke' }, async () => {
+  it('finds the wheel, and prefers it to the PATH', async () => {
     expect(await pytest({ PATH: failingServer() })).toContain('1 passed');
   });
 

@@ -14,7 +14,7 @@ const authorization = `Bearer ${token}`;
 const port = await freePort();
 const url = `http://127.0.0.1:${port}/assent`;
 
-describe('under a path prefix', { tags: 'smoke' }, () => {
+describe('under a path prefix', () => {
   let cluster: RealCluster;
   let service: Participant;
   let proxy: PrefixProxy;

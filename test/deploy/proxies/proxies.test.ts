@@ -62,9 +62,7 @@ it('HAProxy keeps an idle connection for as long as the header that it passes on
 });
 
 describe.each(PROXIES)('%s', (name) => {
-  it('passes sagas on over HTTP and gRPC, and brings back success and failure', {
-    tags: 'smoke',
-  }, async () => {
+  it('passes sagas on over HTTP and gRPC, and brings back success and failure', async () => {
     const proxy = proxies[name];
     const [works, refuses] = [service.on(name, {}), service.on('refuses', FAILURE)];
     const waited = (action: string) =>

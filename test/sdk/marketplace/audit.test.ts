@@ -106,13 +106,9 @@ async function audit(language: Language): Promise<void> {
   expect(ends.length, 'the traffic outlasts the faults').toBeLessThan(WORKFLOWS_MAX);
 }
 
-it('keeps every balance with the wallet in TypeScript', { tags: 'smoke' }, () =>
-  audit('TypeScript'),
-);
+it('keeps every balance with the wallet in TypeScript', () => audit('TypeScript'));
 it('keeps every balance with the wallet in Go', () => audit('Go'));
-it('keeps every balance with the whole marketplace in Python', { tags: 'smoke' }, () =>
-  audit('Python'),
-);
+it('keeps every balance with the whole marketplace in Python', () => audit('Python'));
 
 it('shows progress, pays out at night, and erases the history of a seller', async () => {
   const { url, client, balances, stripe, startBackOffice } = await open(

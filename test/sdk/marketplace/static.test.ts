@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { ROOT } from '../../support/pattern-pages.ts';
 import { createProject, inGoWallet, shell } from './lib/project.ts';
 
-it('passes the compiler and Oxlint, against the built package', { tags: 'smoke' }, async () => {
+it('passes the compiler and Oxlint, against the built package', async () => {
   const project = await createProject();
   const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions: { paths: {} } };
   writeFileSync(
@@ -23,6 +23,6 @@ it('passes the compiler and Oxlint, against the built package', { tags: 'smoke' 
   expect(JSON.parse(report)).toMatchObject({ diagnostics: [], number_of_files: 5 });
 });
 
-it('has a wallet in Go that passes gofmt and go vet', { tags: 'smoke' }, async () => {
+it('has a wallet in Go that passes gofmt and go vet', async () => {
   expect(await inGoWallet('gofmt -l .; go vet ./...')).toBe('');
 });

@@ -87,7 +87,6 @@ async function balance() {
 describe.each(['bare', 'keyed'] as const)('localstripe, %s', (server) => {
   it.each(COURSES)(
     'with the cards %j and a webhook (%s) ends as %s',
-    { tags: 'smoke' },
     async (cards, isConfirmed, status) => {
       const cluster = await startCluster();
       onTestFinished(() => cluster.close());
@@ -139,7 +138,7 @@ it.each([
 describe('checkStripe', () => {
   const key = 'sk_test_12345';
 
-  it('passes, and leaves nothing paid', { tags: 'smoke' }, async () => {
+  it('passes, and leaves nothing paid', async () => {
     await stripe('DELETE', '/_config/data');
     const print = vi.fn();
     await expect.soft(checkStripe({ key, url: origins.keyed, print })).resolves.toBeUndefined();

@@ -39,9 +39,7 @@ describe('under the strict profile', () => {
     expect(await statusOf('/v1/login', 'evil.example')).toBe('421');
   });
 
-  it('a service cannot add a branch to the gid of another, nor learn whether it exists', {
-    tags: 'smoke',
-  }, async () => {
+  it('a service cannot add a branch to the gid of another, nor learn whether it exists', async () => {
     const shop = await tokenAt(victim.node, { name: 'shop', role: 'service', gidPrefix: 'shop-' });
     for (const gid of ['bank-1', 'shop-1'])
       await ask('POST /api/dtmsvr/prepare', ADMIN, {

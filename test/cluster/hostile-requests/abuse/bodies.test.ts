@@ -30,9 +30,7 @@ it('a body that is half of a JSON object is refused with a message', async () =>
   expect((await victim.ask('/v1/settings', '{')).status).toBe(400);
 });
 
-it('lists that are nested 200,000 deep are refused before they are parsed', {
-  tags: 'smoke',
-}, async () => {
+it('lists that are nested 200,000 deep are refused before they are parsed', async () => {
   const nested = `${'['.repeat(200_000)}${']'.repeat(200_000)}`;
   expectInvalid(await victim.submit(nested), /^the body has .*(deep|levels)/);
   expect(await rpcErrorOf(nested)).toBe(-32_700);
@@ -46,7 +44,7 @@ it('an object with a million keys is refused before it is parsed', async () => {
   );
 });
 
-it('keys that name prototypes change nothing', { tags: 'smoke' }, async () => {
+it('keys that name prototypes change nothing', async () => {
   for (const member of [
     '"__proto__":{"isAdmin":true}',
     '"constructor":{"prototype":{"isAdmin":true}}',

@@ -117,7 +117,7 @@ describe('a token', () => {
     );
   });
 
-  it('confines a service in all three protocols', { tags: 'smoke' }, async () => {
+  it('confines a service in all three protocols', async () => {
     const shop = await tokenAt(one, { name: 'shop', role: 'service', gidPrefix: 'shop-' });
     for (const node of [one, two]) {
       const { gid } = JSON.parse((await send(node, 'GET /api/dtmsvr/newGid', shop)).text) as {
@@ -403,9 +403,7 @@ it('anonymous changes beyond an allowance are carried out, but do not fill the a
   await until(async () => (await recordsAt(node, { action: 'audit.omit' })).length > 0);
 });
 
-it('a client certificate gives its role over HTTPS and gRPC, but not to a step of a transaction', {
-  tags: 'smoke',
-}, async () => {
+it('a client certificate gives its role over HTTPS and gRPC, but not to a step of a transaction', async () => {
   const { api, client, peer } = newAuthority();
   const { flags } = new PemFiles('tls', api);
   const own = await startCluster([1], STRICT);

@@ -51,9 +51,7 @@ it('handshakes that never end make room for newer ones, and have a deadline', as
   await trickleUntilClosed(connectPlain(hasty.port, host));
 });
 
-it('a snapshot arrives whole, and a node that is gone is reported as refusing', {
-  tags: 'smoke',
-}, async () => {
+it('a snapshot arrives whole, and a node that is gone is reported as refusing', async () => {
   const [one, two] = await pair();
   let bytes = 0;
   two.takeSnapshot = async (_from, _meta, chunks) => {

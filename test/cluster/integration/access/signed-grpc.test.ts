@@ -29,9 +29,7 @@ const method = (name: string) => ({
   responseDeserialize: String,
 });
 
-it('serves the calls of a saga, and none that is unsigned or changed', {
-  tags: 'smoke',
-}, async () => {
+it('serves the calls of a saga, and none that is unsigned or changed', async () => {
   const server = new Server();
   onTestFinished(() => server.forceShutdown());
   const bind = promisify(server.bindAsync.bind(server));

@@ -105,7 +105,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     }
   });
 
-  it('runs a saga to its end', { tags: 'smoke' }, async () => {
+  it('runs a saga to its end', async () => {
     const gid = fresh();
     await saga(gid).submit();
     expect(executed).toEqual(['out action 01', 'in action 02']);
@@ -186,7 +186,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     expect(executed).toEqual(['out try 01', 'in try 0101', 'in confirm 0101', 'out confirm 01']);
   });
 
-  it('cancels a tcc whose second try fails', { tags: 'smoke' }, async () => {
+  it('cancels a tcc whose second try fails', async () => {
     const gid = fresh('in try');
     const run = client.tcc(
       async (tcc) => {
@@ -200,9 +200,7 @@ describe.each(['http', 'grpc'] as const)('the client over %s', (protocol) => {
     expect(executed).toEqual(['out try 01', 'in cancel 02', 'out cancel 01']);
   });
 
-  it('sends a message after its local transaction, and none without it', {
-    tags: 'smoke',
-  }, async () => {
+  it('sends a message after its local transaction, and none without it', async () => {
     const send = (id: string, business: () => void) =>
       client
         .msg()

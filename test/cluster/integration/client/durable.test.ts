@@ -108,9 +108,7 @@ afterEach(async () => {
   }
 }, 60_000);
 
-it('goes on in another process after the leader and the program have died', {
-  tags: 'smoke',
-}, async () => {
+it('goes on in another process after the leader and the program have died', async () => {
   const { worker, gid } = await waiting();
   worker.halt();
   on.cluster.signal((await on.cluster.leader()).id, 'SIGKILL');

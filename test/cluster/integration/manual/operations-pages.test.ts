@@ -12,14 +12,11 @@ import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
 /** The other commands of its page need machines of their own. */
 const BOOTSTRAP = 'reference/deployment.md#Bootstrap';
-const FIRST_STEPS = [
-  'operations/upgrade.md#Check the cluster',
-  'operations/upgrade.md#Rehearse under load',
-];
 
 /** They share a cluster of three nodes, so each finds it as the one before has left it. */
 const PAGES = [
-  ...FIRST_STEPS,
+  'operations/upgrade.md#Check the cluster',
+  'operations/upgrade.md#Rehearse under load',
   'operations/monitoring.md',
   'configuration.md',
   'reference/audit.md',
@@ -47,7 +44,7 @@ const PAGES = [
   'operations/lost-quorum.md',
 ];
 
-it('no command of docs/operations is left out', { tags: 'smoke' }, () => {
+it('no command of docs/operations is left out', () => {
   const run = [...PAGES, ...PAGES_UNDER_LOAD, MIGRATION_PAGE].filter((page) => page !== BOOTSTRAP);
   const wholePages = new Set([...operationsPages(), ...run.map((page) => page.split('#')[0]!)]);
   expect(run.flatMap(commandsOf).toSorted()).toEqual(
@@ -64,7 +61,6 @@ describe('the commands of docs/operations', { timeout: HANGS_AFTER_MS }, () => {
   afterAll(() => cluster.destroy(), HANGS_AFTER_MS);
 
   for (const page of PAGES) {
-    const tags = FIRST_STEPS.includes(page) ? ['smoke'] : [];
-    it(`work as ${page} shows them`, { tags }, () => runPage(cluster, page));
+    it(`work as ${page} shows them`, () => runPage(cluster, page));
   }
 });

@@ -47,9 +47,7 @@ async function single(): Promise<RealNode> {
 }
 
 describe('a node that has lost its data', () => {
-  it('is not taken for the one it was, and comes back with one request, under a new id', {
-    tags: 'smoke',
-  }, async () => {
+  it('is not taken for the one it was, and comes back with one request, under a new id', async () => {
     const [leader, follower, lost] = await three();
     await leader.submit(saga('before'));
     await lost.node.stop();

@@ -62,9 +62,7 @@ async function stick(status: number): Promise<void> {
   await expect.poll(() => said(`txn explain g${status}`)).toContain(`returned ${status}`);
 }
 
-it('a filter finds a target however it is spelled, and says if it knows none', {
-  tags: 'smoke',
-}, async () => {
+it('a filter finds a target however it is spelled, and says if it knows none', async () => {
   await stick(404);
   for (const name of [host, '127.0.0.1', `http://${host}/`, `HTTP://${host}/404?a`]) {
     expect(await said(`txn list --target ${name}`)).toContain('g404');

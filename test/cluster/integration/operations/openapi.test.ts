@@ -13,7 +13,7 @@ import { openApiDocument } from '../../../../src/server/admin/openapi.ts';
 describe('docs/openapi.json', () => {
   const text = readFileSync(new URL('../../../../docs/openapi.json', import.meta.url), 'utf8');
 
-  it('is what `npm run docs` writes', { tags: 'smoke' }, () => {
+  it('is what `npm run docs` writes', () => {
     expect(JSON.parse(text)).toEqual(openApiDocument());
   });
 

@@ -86,7 +86,6 @@ it('a kept key and stopped schedules are reported until an operator acts', async
 }, 120_000);
 
 it('an abort at once after a pivot is reported until an operator acknowledges it', {
-  tags: 'smoke',
   timeout: 120_000,
 }, async () => {
   const payout = createWorkflow({

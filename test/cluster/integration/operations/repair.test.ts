@@ -19,9 +19,7 @@ import {
 startRepairCluster();
 
 describe('one transaction', () => {
-  it('is rolled back as its dry run has said, although the route of dtm refuses that', {
-    tags: 'smoke',
-  }, async () => {
+  it('is rolled back as its dry run has said, although the route of dtm refuses that', async () => {
     const gid = 'cancel';
     await stick(gid);
     const body = JSON.stringify({ gid, trans_type: 'saga' });

@@ -174,7 +174,7 @@ describe.each(['none', 'unknown'])('both protocols state the outcome %s', (outco
     return trailers;
   }
 
-  it('of a TCC', { tags: ['smoke'] }, async () => {
+  it('of a TCC', async () => {
     const tcc = { gid: freshGid(), trans_type: 'tcc' };
     const cancel = outcome === 'none' ? on.participant.url(tcc.gid) : '';
     await on.client.post('prepare', { ...tcc, wait_result: true });
@@ -199,9 +199,7 @@ describe.each(['none', 'unknown'])('both protocols state the outcome %s', (outco
   });
 });
 
-it('over gRPC, the rethrown failure of a TCC whose try only reads refuses a call', {
-  tags: ['smoke'],
-}, async () => {
+it('over gRPC, the rethrown failure of a TCC whose try only reads refuses a call', async () => {
   const client = createClient({ endpoints: [on.cluster.node(1).grpcAddress], protocol: 'grpc' });
   onTestFinished(() => client.close());
   const gid = freshGid();

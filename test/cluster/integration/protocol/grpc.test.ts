@@ -140,7 +140,7 @@ describe('workflow callbacks', () => {
   });
 });
 
-describe('protocols mixed in one transaction (4.1)', { tags: 'smoke' }, () => {
+describe('protocols mixed in one transaction (4.1)', () => {
   it('a saga of gRPC calls http:// steps by HTTP, with the bytes as body', async () => {
     const gid = freshGid('mixed');
     const steps = [

@@ -25,7 +25,7 @@ function steps(
 const order = (gid: string) => on.participant.order(`${gid}/`).map((name) => name.split('/')[1]);
 const custom = (value: object) => ({ custom_data: JSON.stringify(value) });
 
-describe.concurrent('sequential sagas', { tags: 'smoke' }, () => {
+describe.concurrent('sequential sagas', () => {
   it('5.7.2, 5.7.3: steps run one after the other, in order, and no compensation is called', async () => {
     const gid = freshGid();
     const body = saga(gid, steps(gid, 4), { wait_result: true });

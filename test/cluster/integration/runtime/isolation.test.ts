@@ -29,9 +29,7 @@ async function runGoodSagas(): Promise<void> {
 }
 
 describe('a slow target', () => {
-  it('P8: while one target hangs, with more calls than connections, the others do not wait', {
-    tags: 'smoke',
-  }, async () => {
+  it('P8: while one target hangs, with more calls than connections, the others do not wait', async () => {
     const url = hung.on('hang', { hang: true });
     const gids = Array.from({ length: HUNG_SAGAS }, () => freshGid('hung'));
     for (const gid of gids) {

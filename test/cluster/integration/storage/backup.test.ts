@@ -311,7 +311,6 @@ describe('a cluster that is lost', { timeout: HANGS_MS }, () => {
 });
 
 it('a restored saga keeps its name and its results, and is compensated with null for a lost one', {
-  tags: 'smoke',
   timeout: HANGS_MS,
 }, async () => {
   const service = await Participant.start();

@@ -94,9 +94,7 @@ async function filled(nodes: number) {
 }
 
 describe('in a cluster', SLOW, () => {
-  it('a node repairs flipped bits and deleted files from its peers, without a restart', {
-    tags: 'smoke',
-  }, async () => {
+  it('a node repairs flipped bits and deleted files from its peers, without a restart', async () => {
     const { cluster, expectWhole } = await filled(3);
     const victim = await cluster.leader();
     await cluster.stop(victim.id);

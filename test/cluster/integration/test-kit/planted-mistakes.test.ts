@@ -56,21 +56,17 @@ describe('an order service', { timeout: 600_000 }, () => {
   });
 
   // With the jitter of these gids, a callback is due just when a leap of time has ended the lease.
-  it.each(['g120', 'g141', 'g158'])(
-    'is not taken for stuck in an outage of %s',
-    { tags: 'smoke' },
-    async (gid) => {
-      const result = await explore({
-        ...orderScenario(),
-        async transaction(_cluster, { order, worker }) {
-          const handle = await worker.start(order, undefined, { gid });
-          await handle.signal('approval', true);
-        },
-        seed: '4c-8o',
-      });
-      expect(result.summary).toContain('keeps failing');
-    },
-  );
+  it.each(['g120', 'g141', 'g158'])('is not taken for stuck in an outage of %s', async (gid) => {
+    const result = await explore({
+      ...orderScenario(),
+      async transaction(_cluster, { order, worker }) {
+        const handle = await worker.start(order, undefined, { gid });
+        await handle.signal('approval', true);
+      },
+      seed: '4c-8o',
+    });
+    expect(result.summary).toContain('keeps failing');
+  });
 
   it('passes without a mistake', async () => {
     expect(await explore(orderScenario())).toMatchObject({ depth: 2, isComplete: true });
@@ -78,13 +74,9 @@ describe('an order service', { timeout: 600_000 }, () => {
 });
 
 // The build writes the entry points of `assent/testing`, so a test of its source does not see them.
-it.each(['import', 'require'])(
-  '%s gives every export of the test kit',
-  { tags: 'smoke' },
-  (load) => {
-    const program = `Promise.resolve(${load}('assent/testing')).then((kit) =>
+it.each(['import', 'require'])('%s gives every export of the test kit', (load) => {
+  const program = `Promise.resolve(${load}('assent/testing')).then((kit) =>
     console.log(Object.keys(kit).filter((name) => kit[name] !== undefined).sort().join()))`;
-    const printed = execFileSync(process.execPath, ['-e', program], { cwd: import.meta.dirname });
-    expect(printed.toString().trim()).toBe(Object.keys(kitSource).sort().join());
-  },
-);
+  const printed = execFileSync(process.execPath, ['-e', program], { cwd: import.meta.dirname });
+  expect(printed.toString().trim()).toBe(Object.keys(kitSource).sort().join());
+});

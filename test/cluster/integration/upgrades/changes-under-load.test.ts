@@ -61,9 +61,9 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
     return output;
   }
 
-  it('is upgraded, goes back, and is upgraded for good, with either version as leader', {
-    tags: 'smoke',
-  }, async ({ skip }) => {
+  it('is upgraded, goes back, and is upgraded for good, with either version as leader', async ({
+    skip,
+  }) => {
     skip(lacksRelease);
     expect(commandsOf(upgradePage).join()).toContain(`ASSENT_BUILD=${PREVIOUS} `);
     await runPage(cluster, upgradePage);
@@ -119,7 +119,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
 
   it.each(laterPages)('does what %s shows', (page) => runPage(cluster, page));
 
-  it('has failed no request, and has lost and doubled nothing', { tags: 'smoke' }, async () => {
+  it('has failed no request, and has lost and doubled nothing', async () => {
     const { code, output } = await load!.end();
     expect(output).toMatch(/in all: \d{3,} completed, 0 failed/);
     expect(output).toContain('no transfer is lost or doubled');

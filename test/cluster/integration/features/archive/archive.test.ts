@@ -19,74 +19,69 @@ async function gidsAt({ v1 }: RealNode): Promise<readonly string[]> {
   return (await v1('GET /v1/transactions')).transactions.map(({ gid }) => gid).sort();
 }
 
-it(
-  'expired transactions stay while the archive fails, and then go there whole and without credentials',
-  { tags: 'smoke' },
-  async () => {
-    const folder = `${destinationFolder()}/volume`;
-    const bank = await Participant.start();
-    onTestFinished(() => bank.stop());
-    const action = bank.on('refuses', { status: 409, body: 'no money' });
-    const large = Array.from({ length: 70 }, (_, at) => JSON.stringify(`${at}ü`.repeat(4_000)));
-    const node = await twoDaysAfter(async ({ submit, v1, config }) => {
-      await submit(quickSaga('large', large));
-      await submit({
-        ...quickSaga('refused'),
-        steps: [{ action: action.replace('//', '//user:canary@'), compensate: '' }],
-        branch_headers: { 'x-key': 'canary' },
-      });
-      await fetch(`http://127.0.0.1:${config.listen.httpPort}/api/dtmsvr/prepare`, {
-        method: 'POST',
-        body: JSON.stringify({ gid: 'repaired', trans_type: 'tcc' }),
-      });
-      await v1('POST /v1/transactions/{gid}/abort', { gid: 'repaired', reason: 'a mistake' });
-      await until(async () =>
-        (await v1('GET /v1/transactions')).transactions.every(
-          ({ finishedMs }) => finishedMs !== null,
-        ),
-      );
-      await v1('POST /v1/settings', { values: { 'archive.destination': folder } });
+it('expired transactions stay while the archive fails, and then go there whole and without credentials', async () => {
+  const folder = `${destinationFolder()}/volume`;
+  const bank = await Participant.start();
+  onTestFinished(() => bank.stop());
+  const action = bank.on('refuses', { status: 409, body: 'no money' });
+  const large = Array.from({ length: 70 }, (_, at) => JSON.stringify(`${at}ü`.repeat(4_000)));
+  const node = await twoDaysAfter(async ({ submit, v1, config }) => {
+    await submit(quickSaga('large', large));
+    await submit({
+      ...quickSaga('refused'),
+      steps: [{ action: action.replace('//', '//user:canary@'), compensate: '' }],
+      branch_headers: { 'x-key': 'canary' },
     });
-    const figure = (name: string) => () => node.metric(`assent_export_${name}{use="archive"}`);
-    await node.submit(quickSaga('young'));
-    await expect.poll(figure('failing'), LONG_WAIT).toBe(1);
-    await expect.poll(figure('overdue_seconds'), LONG_WAIT).toBeGreaterThan(80_000);
-    // The clock's jump may have timed out an attempt that was in flight.
-    await expect
-      .poll(async () => JSON.stringify(await node.v1('GET /v1/backup/status')), LONG_WAIT)
-      .toContain('does not exist');
-    for (const line of ['check', 'archive status']) {
-      const { code, stdout } = await assent(line, {
-        ASSENT_ENDPOINTS: `http://127.0.0.1:${node.config.listen.httpPort}`,
-      });
-      expect([code, stdout]).toEqual([5, expect.stringMatching(/does\s+not\s+exist/)]);
-    }
-    expect(await gidsAt(node)).toEqual(['large', 'refused', 'repaired', 'young']);
-
-    mkdirSync(folder);
-    await expect.poll(() => gidsAt(node), LONG_WAIT).toEqual(['young']);
-    const lines = new Map(archivedIn(folder).map((line) => [line.gid, line]));
-    expect([...lines.keys()].sort()).toEqual(['large', 'refused', 'repaired']);
-    const { rows, payloads } = lines.get('large')!;
-    expect(rows.map(({ payload }) => payloads[payload]?.data)).toEqual(
-      large.flatMap((one) => [one, one]),
+    await fetch(`http://127.0.0.1:${config.listen.httpPort}/api/dtmsvr/prepare`, {
+      method: 'POST',
+      body: JSON.stringify({ gid: 'repaired', trans_type: 'tcc' }),
+    });
+    await v1('POST /v1/transactions/{gid}/abort', { gid: 'repaired', reason: 'a mistake' });
+    await until(async () =>
+      (await v1('GET /v1/transactions')).transactions.every(
+        ({ finishedMs }) => finishedMs !== null,
+      ),
     );
-    expect(lines.get('repaired')).toMatchObject({
-      repairs: [{ action: 'abort', reason: 'a mistake' }],
+    await v1('POST /v1/settings', { values: { 'archive.destination': folder } });
+  });
+  const figure = (name: string) => () => node.metric(`assent_export_${name}{use="archive"}`);
+  await node.submit(quickSaga('young'));
+  await expect.poll(figure('failing'), LONG_WAIT).toBe(1);
+  await expect.poll(figure('overdue_seconds'), LONG_WAIT).toBeGreaterThan(80_000);
+  // The clock's jump may have timed out an attempt that was in flight.
+  await expect
+    .poll(async () => JSON.stringify(await node.v1('GET /v1/backup/status')), LONG_WAIT)
+    .toContain('does not exist');
+  for (const line of ['check', 'archive status']) {
+    const { code, stdout } = await assent(line, {
+      ASSENT_ENDPOINTS: `http://127.0.0.1:${node.config.listen.httpPort}`,
     });
-    expect(lines.get('refused')).toMatchObject({
-      status: 'failed',
-      headers: { 'x-key': '[redacted]' },
-      rows: [
-        { op: 'compensate' },
-        { url: action.replace('//', '//[redacted]@'), attempts: [{ outcome: 'failure' }] },
-      ],
-    });
-    expect(JSON.stringify(lines.get('refused'))).not.toContain('canary');
-    await expect.poll(figure('failing'), LONG_WAIT).toBe(0);
-  },
-  180_000,
-);
+    expect([code, stdout]).toEqual([5, expect.stringMatching(/does\s+not\s+exist/)]);
+  }
+  expect(await gidsAt(node)).toEqual(['large', 'refused', 'repaired', 'young']);
+
+  mkdirSync(folder);
+  await expect.poll(() => gidsAt(node), LONG_WAIT).toEqual(['young']);
+  const lines = new Map(archivedIn(folder).map((line) => [line.gid, line]));
+  expect([...lines.keys()].sort()).toEqual(['large', 'refused', 'repaired']);
+  const { rows, payloads } = lines.get('large')!;
+  expect(rows.map(({ payload }) => payloads[payload]?.data)).toEqual(
+    large.flatMap((one) => [one, one]),
+  );
+  expect(lines.get('repaired')).toMatchObject({
+    repairs: [{ action: 'abort', reason: 'a mistake' }],
+  });
+  expect(lines.get('refused')).toMatchObject({
+    status: 'failed',
+    headers: { 'x-key': '[redacted]' },
+    rows: [
+      { op: 'compensate' },
+      { url: action.replace('//', '//[redacted]@'), attempts: [{ outcome: 'failure' }] },
+    ],
+  });
+  expect(JSON.stringify(lines.get('refused'))).not.toContain('canary');
+  await expect.poll(figure('failing'), LONG_WAIT).toBe(0);
+}, 180_000);
 
 it('a cluster makes one backup in each period whoever leads, and deletes only its own old ones', async () => {
   const folder = destinationFolder();

@@ -306,9 +306,7 @@ it('a certificate must be for the service, and not for the host or the address o
   expect([await call(), hosts]).toEqual(['tls', []]);
 });
 
-it('a node calls SRV names and dns:/// URLs, and a follower shows their addresses', {
-  tags: 'smoke',
-}, async () => {
+it('a node calls SRV names and dns:/// URLs, and a follower shows their addresses', async () => {
   const { dns, one, two, offer } = await scene('grpc');
   const dead = { ...one, address: '127.0.0.4' };
   const bySrv = offer([

@@ -13,7 +13,7 @@ import {
 startRepairCluster();
 
 describe('a job', () => {
-  it('leaves alone a transaction that its dry run has not counted', { tags: 'smoke' }, async () => {
+  it('leaves alone a transaction that its dry run has not counted', async () => {
     await stick('swap-', ['swap-1', 'swap-2']);
     const order = { action: 'abort', gidPrefix: 'swap-', errorKind: 'ongoing' } as const;
     const { planHash, count } = await node.v1('POST /v1/jobs', { ...order, dryRun: true });

@@ -128,7 +128,7 @@ it('a workflow with a malformed context gets a trace of its own, with its callba
   await wholeTrace('flow', 2);
 });
 
-it('a message over JSON-RPC passes its context on', { tags: 'smoke' }, async () => {
+it('a message over JSON-RPC passes its context on', async () => {
   const { traceId, headers } = newContext();
   const url = service.on('rpc', { body: '{"jsonrpc":"2.0","id":"1","result":{}}' });
   const params = saga('rpc', [`${url}?method=pay`], { trans_type: 'msg', protocol: 'json-rpc' });

@@ -102,62 +102,57 @@ it('every change of status arrives with a valid signature, although the leader i
   expect(hung.filter(({ body }) => !bodies.has(body))).toEqual([]);
 }, 180_000);
 
-it(
-  'a dead letter comes again with its id and with both secrets of a rotation, and no secret is shown twice',
-  { tags: 'smoke' },
-  async () => {
-    const { node, receiver, becomes } = await oneNode();
-    const url = `${receiver.on('events', { ...ERROR, body: 'canary' }, {}).replace('//', '//a:canary@')}?key=canary`;
-    const first = await node.v1('POST /v1/webhooks', {
-      name,
-      url,
-      statuses: ['succeed'],
-      attemptsMax: 1,
+it('a dead letter comes again with its id and with both secrets of a rotation, and no secret is shown twice', async () => {
+  const { node, receiver, becomes } = await oneNode();
+  const url = `${receiver.on('events', { ...ERROR, body: 'canary' }, {}).replace('//', '//a:canary@')}?key=canary`;
+  const first = await node.v1('POST /v1/webhooks', {
+    name,
+    url,
+    statuses: ['succeed'],
+    attemptsMax: 1,
+  });
+  await node.submit(saga('g', [NO_CALLS], { payloads: ['"canary"'] }));
+  await becomes({ deadLetters: 1, lastFailure: { reason: 'status 500' } });
+  expect(await node.metric('assent_webhook_dead_letters{hook="ledger"}')).toBe(1);
+  const { deadLetters } = await node.v1('GET /v1/webhooks/{name}/dead-letters', { name });
+  const second = await node.v1('POST /v1/webhooks/{name}/rotate', { name });
+  await node.v1('POST /v1/webhooks/{name}/redeliver', { name });
+  await becomes({ deadLetters: 0, delivered: 1 });
+  const time: unknown = expect.stringMatching(/^\d{4}-.*Z$/);
+  for (const { secret } of [first, second]) {
+    expect(verified(secret, receiver.calls[1]!)).toEqual({
+      id: deadLetters[0]!.id,
+      type: 'transaction.succeed',
+      timestamp: time,
+      data: {
+        gid: 'g',
+        type: 'saga',
+        status: 'succeed',
+        previousStatus: 'submitted',
+        forced: false,
+        createdAt: time,
+      },
     });
-    await node.submit(saga('g', [NO_CALLS], { payloads: ['"canary"'] }));
-    await becomes({ deadLetters: 1, lastFailure: { reason: 'status 500' } });
-    expect(await node.metric('assent_webhook_dead_letters{hook="ledger"}')).toBe(1);
-    const { deadLetters } = await node.v1('GET /v1/webhooks/{name}/dead-letters', { name });
-    const second = await node.v1('POST /v1/webhooks/{name}/rotate', { name });
-    await node.v1('POST /v1/webhooks/{name}/redeliver', { name });
-    await becomes({ deadLetters: 0, delivered: 1 });
-    const time: unknown = expect.stringMatching(/^\d{4}-.*Z$/);
-    for (const { secret } of [first, second]) {
-      expect(verified(secret, receiver.calls[1]!)).toEqual({
-        id: deadLetters[0]!.id,
-        type: 'transaction.succeed',
-        timestamp: time,
-        data: {
-          gid: 'g',
-          type: 'saga',
-          status: 'succeed',
-          previousStatus: 'submitted',
-          forced: false,
-          createdAt: time,
-        },
-      });
-    }
+  }
 
-    const third = await node.v1('POST /v1/webhooks/{name}/rotate', { name, graceMs: 1 });
-    await expect.poll(() => Date.now()).toBeGreaterThan(third.webhook.previousExpiresAtMs!);
-    await node.v1('POST /v1/webhooks/{name}/test', { name });
-    expect(verified(third.secret, receiver.calls[2]!)).toMatchObject({ type: 'webhook.test' });
-    expect(() => verified(second.secret, receiver.calls[2]!)).toThrow('No matching signature');
+  const third = await node.v1('POST /v1/webhooks/{name}/rotate', { name, graceMs: 1 });
+  await expect.poll(() => Date.now()).toBeGreaterThan(third.webhook.previousExpiresAtMs!);
+  await node.v1('POST /v1/webhooks/{name}/test', { name });
+  expect(verified(third.secret, receiver.calls[2]!)).toMatchObject({ type: 'webhook.test' });
+  expect(() => verified(second.secret, receiver.calls[2]!)).toThrow('No matching signature');
 
-    const seen = JSON.stringify([
-      deadLetters,
-      await node.v1('POST /v1/webhooks', { name: 'b', url: 'ftp://canary' }).catch(String),
-      await node.v1('GET /v1/webhooks', {}),
-      await node.v1('DELETE /v1/webhooks/{name}', { name }),
-      await node.v1('GET /v1/audit', {}),
-      node.logger.records,
-    ]);
-    for (const action of ['add', 'rotate', 'redeliver', 'test', 'remove'])
-      expect(seen).toContain(`"webhook.${action}"`);
-    expect(seen).not.toMatch(/canary|whsec_/);
-  },
-  120_000,
-);
+  const seen = JSON.stringify([
+    deadLetters,
+    await node.v1('POST /v1/webhooks', { name: 'b', url: 'ftp://canary' }).catch(String),
+    await node.v1('GET /v1/webhooks', {}),
+    await node.v1('DELETE /v1/webhooks/{name}', { name }),
+    await node.v1('GET /v1/audit', {}),
+    node.logger.records,
+  ]);
+  for (const action of ['add', 'rotate', 'redeliver', 'test', 'remove'])
+    expect(seen).toContain(`"webhook.${action}"`);
+  expect(seen).not.toMatch(/canary|whsec_/);
+}, 120_000);
 
 it('the command check warns of dead letters, and fails when a hook has lost an event', async () => {
   const { node, receiver, becomes } = await oneNode();
