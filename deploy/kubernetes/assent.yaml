@@ -429,7 +429,7 @@ metadata:
   labels:
     app.kubernetes.io/name: assent
     app.kubernetes.io/instance: "assent"
-    app.kubernetes.io/version: "1.0.0-rc.6"
+    app.kubernetes.io/version: "1.0.0-rc.7"
 spec:
   replicas: 3
   serviceName: assent-peers
@@ -485,7 +485,7 @@ spec:
               app.kubernetes.io/name: assent
       containers:
         - name: assent
-          image: "assent:1.0.0-rc.6"
+          image: "assent:1.0.0-rc.7"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -596,7 +596,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: record
-          image: "assent:1.0.0-rc.6"
+          image: "assent:1.0.0-rc.7"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -1070,7 +1070,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: prepare
-          image: "assent:1.0.0-rc.6"
+          image: "assent:1.0.0-rc.7"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -4,7 +4,7 @@
 
   <groupId>assent</groupId>
   <artifactId>assent-parent</artifactId>
-  <version>1.0.0-rc.6</version>
+  <version>1.0.0-rc.7</version>
   <packaging>pom</packaging>
   <name>Assent for Java</name>
 

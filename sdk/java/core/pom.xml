@@ -4,7 +4,7 @@
   <parent>
     <groupId>assent</groupId>
     <artifactId>assent-parent</artifactId>
-    <version>1.0.0-rc.6</version>
+    <version>1.0.0-rc.7</version>
   </parent>
   <artifactId>assent-core</artifactId>
   <description>The client, handlers, the barrier and signatures, without a framework</description>

@@ -4,7 +4,7 @@
   <parent>
     <groupId>assent</groupId>
     <artifactId>assent-parent</artifactId>
-    <version>1.0.0-rc.6</version>
+    <version>1.0.0-rc.7</version>
   </parent>
   <artifactId>assent-junit</artifactId>
   <description>A JUnit Jupiter extension that starts a node</description>

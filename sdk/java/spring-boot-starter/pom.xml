@@ -4,7 +4,7 @@
   <parent>
     <groupId>assent</groupId>
     <artifactId>assent-parent</artifactId>
-    <version>1.0.0-rc.6</version>
+    <version>1.0.0-rc.7</version>
   </parent>
   <artifactId>assent-spring-boot-starter</artifactId>
   <description>Handlers in the transactions of Spring Boot 3 and 4</description>

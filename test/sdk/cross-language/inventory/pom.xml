@@ -10,7 +10,7 @@
   <version>1</version>
 
   <dependencies>
-    <dependency><groupId>assent</groupId><artifactId>assent-spring-boot-starter</artifactId><version>1.0.0-rc.6</version></dependency>
+    <dependency><groupId>assent</groupId><artifactId>assent-spring-boot-starter</artifactId><version>1.0.0-rc.7</version></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-webmvc</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-data-jpa</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-micrometer-tracing-opentelemetry</artifactId></dependency>
