@@ -29,21 +29,13 @@ function inFolder(name: string, builds: readonly BuildScript[], summary: string)
 }
 
 export const BENCHMARKS: readonly Benchmark[] = [
-  benchmark('cluster', PROGRAMS, 'Throughput and latency of every pattern, or of any dtm server'),
   benchmark('compare', EVERYTHING, 'Sagas in Assent, in dtm and in a minimal replicated server'),
-  benchmark('concurrency-keys', PROGRAMS, 'The cost of concurrency keys, and of 100,000 waiters'),
-  inFolder('console', EVERYTHING, "The console's requests among a million transactions"),
   benchmark('cpu', EVERYTHING, 'The CPU time of a saga, against another build or with signing'),
-  benchmark('distance', PROGRAMS, 'The latency between distant nodes, in round trips'),
-  benchmark('engine', NOTHING, 'Whole sagas in one process, without sockets or disk waits'),
   benchmark('failover', PROGRAMS, 'The downtime when the leader is killed, paused or stopped'),
   inFolder('features', EVERYTHING, 'The CPU time of each feature through each interface'),
-  benchmark('full', EVERYTHING, 'A cluster with a million transactions against an empty one'),
   benchmark('intake', PROGRAMS, 'A checkout behind a batch, and what a worker takes of a backlog'),
   inFolder('micro', NOTHING, 'Encoding, the log, consensus and command execution (the default)'),
-  benchmark('new-gid', NOTHING, 'The time to find that a gid is in no history file'),
   inFolder('open-loop', PROGRAMS, 'Goodput, latency and CPU from light load to overload'),
-  benchmark('overload', PROGRAMS, 'Goodput and latency at two and three times the capacity'),
   benchmark(
     'page',
     NOTHING,
@@ -64,16 +56,9 @@ export const BENCHMARKS: readonly Benchmark[] = [
   ),
   inFolder('production', PROGRAMS, 'Slow services, TLS, distant nodes, slow disks, a full store'),
   benchmark('python-sleepers', PROGRAMS, 'What sleeping workflows hold in a Python worker'),
-  benchmark('queues', PROGRAMS, 'What idle workers and a backlog without a worker cost the leader'),
-  benchmark('release', PROGRAMS, 'The bulk release of sleeping workflows after a restore'),
   benchmark('restarts', PROGRAMS, 'What a leader kill and a rolling restart refuse under load'),
-  benchmark('search', PROGRAMS, 'The search by name and label among millions of transactions'),
-  benchmark('sleepers', PROGRAMS, 'The CPU and memory that sleeping workflows take'),
   inFolder('slow-services', PROGRAMS, 'Services that are slow, hang or collapse'),
-  benchmark('stale-reads', NOTHING, 'Looks for stale reads during continuous backups'),
-  benchmark('start', PROGRAMS, 'The time until a node is ready, and the size of the package'),
   benchmark('steady', EVERYTHING, 'Millions of stored sagas, while retention deletes old ones'),
-  benchmark('testing', EVERYTHING, 'The test kit: its start, a time skip and an exploration'),
   benchmark('tombstones', NOTHING, 'The bytes that a remembered gid takes'),
   inFolder('workflows', [...PROGRAMS, 'build:client'], 'Assent beside Restate, Temporal and DBOS'),
 ];

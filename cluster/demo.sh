@@ -29,7 +29,7 @@ Next things to try:
   cluster/pause.sh leader; cluster/resume.sh N
   curl 'http://127.0.0.1:$(http_port "${nodes%%:*}")/api/dtmsvr/all?limit=3'
   cluster/load.sh cluster/replace.sh leader replaces a node under load
-  npm run bench -- cluster                  benchmarks this machine
+  npm run bench -- compare                  benchmarks this machine
   cluster/down.sh                           stop it; cluster/wipe.sh also deletes its data
 EOM
 exit "$status"

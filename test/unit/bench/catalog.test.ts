@@ -36,7 +36,7 @@ it('the manual has a command for each benchmark, and for no other', () => {
 it.each([
   [[], 'micro/run.ts', []],
   [['--filter', 'search'], 'micro/run.ts', ['--filter', 'search']],
-  [['engine', '--rounds', '2'], 'engine.ts', ['--rounds', '2']],
+  [['cpu', '--rounds', '2'], 'cpu.ts', ['--rounds', '2']],
 ])('%j runs %s', (words, file, args) => {
   expect(choose(words)).toMatchObject({ kind: 'run', benchmark: { file }, args });
 });
