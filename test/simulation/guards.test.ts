@@ -1,4 +1,4 @@
-// Unit tests find the mutants of mutants/guards.ts. For the simulator, mutation.test.ts shows the same.
+// Unit tests find the mutants of mutants/guards.ts. For the simulator, mutants.test.ts shows the same.
 
 import { expect, test } from 'vitest';
 import { GUARD_MUTANTS } from './mutants/guards.ts';

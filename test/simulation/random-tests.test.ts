@@ -1,5 +1,5 @@
 // The random tests of patterns, scheduler and consensus (test/unit) find mutants of the
-// program: a test that cannot fail proves nothing. For the simulator, mutation.test.ts shows the same.
+// program: a test that cannot fail proves nothing. For the simulator, mutants.test.ts shows the same.
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';

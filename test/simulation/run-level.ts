@@ -7,8 +7,8 @@ import { runRaftSimulation } from './raft-sim.ts';
 import { runReplicaSimulation } from './replica-sim.ts';
 import type { Level, RunRequest, RunResult } from './run-result.ts';
 
-/** Every mutant must be found within this many seeds. */
-export const SEARCH_SEEDS = 200;
+/** A mutant that one seed in 100 finds escapes this many once in 20,000 searches. */
+export const SEARCH_SEEDS = 1_000;
 
 export async function runLevel(level: Level, request: RunRequest): Promise<RunResult> {
   const { drawOptions, story } = definitionOf(level);
@@ -38,22 +38,18 @@ export interface MutantFound {
   readonly invariant: string;
 }
 
-/** The first seed of the first of `ranges` that fails with the mutant. */
+/** The first of the seeds that fails with the mutant. */
 export async function findMutant(
   level: Level,
   name: string,
-  ranges: readonly Seeds[],
+  seeds: Seeds,
 ): Promise<MutantFound | undefined> {
-  return withMutant(name, async (mutated) => {
-    for (const seeds of ranges) {
-      const { output, exitCode } = await mutated.run(wordsFor(level, seeds));
-      const violated = /^violated (.+) by seed (\d+)$/m.exec(output);
-      if (violated !== null) return { invariant: violated[1] ?? '', seed: Number(violated[2]) };
-      // A program that cannot be run at all shows nothing.
-      if (exitCode !== 0) throw new Error(`the simulator did not run with ${name}:\n${output}`);
-    }
-    return undefined;
-  });
+  const { output, exitCode } = await withMutant(name, (copy) => copy.run(wordsFor(level, seeds)));
+  const violated = /^violated (.+) by seed (\d+)$/m.exec(output);
+  if (violated !== null) return { invariant: violated[1] ?? '', seed: Number(violated[2]) };
+  // A program that cannot be run at all shows nothing.
+  if (exitCode !== 0) throw new Error(`the simulator did not run with ${name}:\n${output}`);
+  return undefined;
 }
 
 /** `count` seeds from `first` on. */

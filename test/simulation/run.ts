@@ -123,7 +123,7 @@ function reportRun(args: Arguments, result: RunResult, elapsedMs: number): void 
 
 async function search(args: Arguments, name: string): Promise<number> {
   const first = args.seeds[0] ?? 1;
-  const found = await findMutant(args.level, name, [{ first, count: args.seeds.length }]);
+  const found = await findMutant(args.level, name, { first, count: args.seeds.length });
   if (found === undefined) {
     write(`${name}: NOT found in ${args.seeds.length} seeds`);
     return 1;

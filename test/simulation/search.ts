@@ -1,4 +1,5 @@
-// `npm run sim:search`: renews the stale seeds of mutants in their source files, and prints a table.
+// `npm run sim:search`: renews the cached seeds of mutants in their source files, and prints a table.
+// That only shortens the mutants' test, which searches in the same way.
 //
 //   npm run sim:search                            all mutants
 //   npm run sim:search -- skipSlots forgetVote    only these
@@ -10,10 +11,9 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { expectToPass } from './expect-to-pass.ts';
+import { catchMutant } from './catching-seed.ts';
 import { mutantSources, withKnownSeed } from './known-seeds.ts';
 import { MUTANTS, type Mutant } from './mutants/index.ts';
-import { findMutant, type MutantFound, SEARCH_SEEDS } from './run-level.ts';
 
 function saveSeed(name: string, seed: number): void {
   for (const { path, text } of mutantSources()) {
@@ -27,26 +27,13 @@ function saveSeed(name: string, seed: number): void {
   throw new Error(`seed ${seed} finds it, but its definition was not found`);
 }
 
-async function renew({ name, level, knownSeed }: Mutant): Promise<MutantFound> {
-  const found = await findMutant(level, name, [
-    { first: knownSeed, count: 1 },
-    { first: 1, count: SEARCH_SEEDS },
-  ]);
-  if (found === undefined) throw new Error(`none of ${SEARCH_SEEDS} seeds finds it`);
-  if (found.seed !== knownSeed) {
-    // The seed would prove nothing if it failed without the mutant, too.
-    await expectToPass(level, [{ first: found.seed, count: 1 }]);
-    saveSeed(name, found.seed);
-  }
-  return found;
-}
-
 /** Prints the mutant's row, or why it has no seed. */
 async function search(mutant: Mutant): Promise<'kept' | 'renewed' | 'failed'> {
   const { name, what, level, knownSeed } = mutant;
   const beganMs = performance.now();
   try {
-    const { seed, invariant } = await renew(mutant);
+    const { seed, invariant } = await catchMutant(mutant);
+    if (seed !== knownSeed) saveSeed(name, seed);
     const shown = seed === knownSeed ? seed : `${seed} (was ${knownSeed})`;
     const seconds = ((performance.now() - beganMs) / 1_000).toFixed(0);
     console.log(`| \`${name}\` | ${what} | ${level} | ${shown} | ${invariant} | ${seconds} |`);

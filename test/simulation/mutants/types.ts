@@ -21,6 +21,6 @@ export interface Mutant extends Variation {
   readonly level: Level;
   /** What is wrong then. */
   readonly what: string;
-  /** A seed that finds it. `npm run sim:search` rewrites this literal when it no longer does. */
+  /** Where the search for it begins. `npm run sim:search` caches the seed that finds it here. */
   readonly knownSeed: number;
 }
