@@ -1,4 +1,4 @@
-// Turns the arguments of .ci/run into steps. Pure: neither the commit nor the machine selects a suite.
+// Turns the arguments of .ci/run into steps. Pure: the caller counts the commits.
 
 import { FIXED_SEEDS } from './seeds.ts';
 import type { Step } from './step.ts';
@@ -7,34 +7,53 @@ import { SUITES } from './suites.ts';
 
 export const ALL_SUITES: readonly Suite[] = [...SUITES, ...FIXED_SEEDS];
 
-function smokeTestOf(suite: Suite): readonly Step[] {
-  if (suite.isRequired || suite.coveredBy !== undefined) return [];
-  const name = `smoke-${suite.name}`;
-  return [{ ...suite, name, tag: 'smoke', isRequired: true, load: undefined, ...suite.smoke }];
+const SLICE_COUNT = 10;
+
+/** Two suites run at a time, so a suite that runs alone counts twice. */
+export function slotSeconds(suites: readonly Suite[]): number {
+  return suites.reduce((sum, { seconds, load }) => sum + (load === 'alone' ? 2 : 1) * seconds, 0);
 }
 
-export const DEFAULT_RUN: readonly Step[] = [
-  ...ALL_SUITES.filter(({ isRequired }) => isRequired),
-  ...ALL_SUITES.flatMap(smokeTestOf),
-];
+/** Gives each suite, from the longest down, to the slice that is shortest so far. */
+function sliced(suites: readonly Suite[]): readonly (readonly Suite[])[] {
+  const slices = Array.from({ length: SLICE_COUNT }, (): Suite[] => []);
+  for (const suite of suites.toSorted((a, b) => slotSeconds([b]) - slotSeconds([a])))
+    slices.reduce((a, b) => (slotSeconds(b) < slotSeconds(a) ? b : a)).push(suite);
+  return slices;
+}
 
-/** After the required ones, the longest go first, so that no core idles beside a long last one. */
-function ordered(suites: readonly Suite[]): readonly Suite[] {
+const FULL = ALL_SUITES.filter(({ releaseOnly }) => releaseOnly === undefined);
+
+export const SLICES = sliced(FULL.filter(({ isCore }) => !isCore));
+
+/** What a word on the command line can name, besides a suite. */
+export const RUNS: ReadonlyMap<string, readonly Suite[]> = new Map([
+  ['core', FULL.filter(({ isCore }) => isCore)],
+  ...SLICES.map((suites, at) => [`slice-${at}`, suites] as const),
+  ['full', FULL],
+  ['release', ALL_SUITES.filter((suite) => !FULL.includes(suite))],
+]);
+
+/** Ten commits in a row run every slice. */
+export function defaultRunOf(commitCount: number): readonly string[] {
+  return ['core', `slice-${commitCount % SLICE_COUNT}`];
+}
+
+/** The static checks and the unit tests, which fail soonest. */
+const FIRST = ALL_SUITES.slice(0, 1 + ALL_SUITES.findIndex(({ load }) => load === 'first'));
+
+/** After the first ones, the longest go first, so that no core idles beside a long last one. */
+export function suitesOf(words: readonly string[]): readonly Suite[] {
+  const named = new Set(
+    words.flatMap((word) => RUNS.get(word) ?? ALL_SUITES.filter(({ name }) => name === word)),
+  );
   const isAlone = ({ load }: Suite): number => Number(load === 'alone');
   return [
-    ...suites.filter(({ isRequired }) => isRequired),
-    ...suites
-      .filter(({ isRequired }) => !isRequired)
+    ...FIRST.filter((suite) => named.has(suite)),
+    ...[...named]
+      .filter((suite) => !FIRST.includes(suite))
       .toSorted((a, b) => isAlone(a) - isAlone(b) || b.seconds - a.seconds),
   ];
-}
-
-/** Empty if the word is no run, lane or suite. */
-export function suitesOf(word: string): readonly Step[] {
-  const suites = ALL_SUITES.filter(({ name, lane, isForRelease }) =>
-    [name, lane, isForRelease ? 'release' : 'full'].includes(word),
-  );
-  return suites.length > 0 ? ordered(suites) : DEFAULT_RUN.filter(({ name }) => name === word);
 }
 
 function withNodeSetups(suite: Step): Step {

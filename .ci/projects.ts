@@ -12,9 +12,7 @@ export const HANGS_AFTER_MS = 60_000;
 /** For real nodes (test/support/chosen-timeouts.ts). */
 export const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
 
-/** They say which run of CI has a test (docs/internals/testing.md §CI). */
 const TAGS = [
-  { name: 'smoke', description: 'Stands for its suite in the default run.' },
   { name: 'release', description: 'A slow variant, which only `.ci/run release` has.' },
 ];
 
@@ -93,6 +91,11 @@ export const INTEGRATION = project(
   ['test/cluster/integration/**/*.test.ts'],
   REAL_NODES,
 );
+
+export const CHAOS = project('chaos', ['test/cluster/chaos/**/*.test.ts'], {
+  fileParallelism: false,
+  testTimeout: 5 * HANGS_AFTER_MS,
+});
 
 export const DATABASES = project('databases', ['test/sdk/databases/**/*.test.ts'], {
   ...REAL_NODES,

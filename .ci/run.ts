@@ -1,9 +1,10 @@
 // The runner behind .ci/run, which describes its arguments.
 
+import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { ALL_SUITES, DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from './plan.ts';
+import { ALL_SUITES, defaultRunOf, RUNS, suitesOf, withoutNamespaces, withSetups } from './plan.ts';
 import { PassedSuites } from './record.ts';
 import { schedule } from './schedule.ts';
 import { setupsIn } from './setups.ts';
@@ -17,23 +18,31 @@ const DEADLINE_MINUTES = 85;
 const elapsedSeconds = (): number =>
   Number(env['ASSENT_CI_ELAPSED_SECONDS'] ?? 0) + process.uptime();
 
-function named(word: string): readonly Step[] {
-  const found = suitesOf(word);
-  if (found.length > 0) return found;
-  console.error(`.ci/run: ${word} is no lane and no suite. The suites are:`);
-  console.error([...new Set([...ALL_SUITES, ...DEFAULT_RUN])].map(({ name }) => name).join(' '));
-  process.exit(2);
+function commitCount(): number {
+  return Number(execFileSync('git', ['rev-list', '--count', 'HEAD'], { encoding: 'utf8' }));
 }
 
 const isPlan = process.argv[2] === 'plan';
-const words = process.argv.slice(isPlan ? 3 : 2);
-const isDefault = words.length === 0;
-const resumes = words.includes('full') || words.includes('release');
-const suites = isDefault ? DEFAULT_RUN : [...new Set(words.flatMap(named))];
-if (isPlan) {
-  console.log(suites.map(({ name }) => name).join('\n'));
-  process.exit(0);
+const given = process.argv.slice(isPlan ? 3 : 2);
+const isDefault = given.length === 0;
+const words = isDefault ? defaultRunOf(commitCount()) : given;
+const unknown = words.find((word) => suitesOf([word]).length === 0);
+if (unknown !== undefined) {
+  console.error(`.ci/run: ${unknown} is no run and no suite. Choose from:`);
+  console.error([...RUNS.keys(), ...ALL_SUITES.map(({ name }) => name)].join(' '));
+  process.exit(2);
 }
+
+const suites = suitesOf(words);
+for (const word of words) {
+  const members = RUNS.get(word)?.map(({ name, releaseOnly }) =>
+    releaseOnly === undefined ? ` ${name}` : `\n  ${name}: ${releaseOnly}`,
+  );
+  console.log(members === undefined ? word : `${word}:${members.join('')}`);
+}
+if (isPlan) process.exit(0);
+
+const resumes = words.includes('full') || words.includes('release');
 
 // Some tests run the installed programs as another user, who cannot enter root's home.
 const caches = process.getuid?.() === 0 ? '/var/cache' : join(homedir(), '.cache');
@@ -78,7 +87,7 @@ if (!hasNamespaces()) {
 const { passed, failed } = await schedule(steps, {
   run,
   signal: stop.signal,
-  stopsAtFailure: !resumes,
+  stopsAtFailure: isDefault,
 });
 rmSync(scratch, { recursive: true, force: true });
 if (stop.signal.aborted) failed.set('the run', String(stop.signal.reason));

@@ -18,10 +18,9 @@ const SEED_SECONDS: Readonly<Record<string, number>> = {
 export const FIXED_SEEDS = LEVELS.map(
   (level): Suite => ({
     name: `seeds-${level}`,
-    lane: 'cluster',
     seconds: 10 + Math.round(definitionOf(level).ciSeeds * (SEED_SECONDS[level] ?? 1)),
     projects: [SIMULATION],
-    testName: `\\(.?${level}.?\\)`,
+    testNames: [`\\(.?${level}.?\\)`],
     files: ['test/simulation/seeds-1.test.ts', 'test/simulation/seeds-2.test.ts'],
     node: 24,
     ...SIMULATED,

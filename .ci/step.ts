@@ -12,12 +12,12 @@ export interface Step {
   readonly projects?: readonly Project[];
   /** Selects these test files of the projects, or these folders. */
   readonly files?: readonly string[];
-  /** Selects the tests whose names match this regular expression. */
-  readonly testName?: string;
+  /** Selects the tests whose names match one of these regular expressions. Each must select a test. */
+  readonly testNames?: readonly string[];
   /** Selects the tests that have this tag. */
-  readonly tag?: 'smoke' | 'release';
-  /** The default run has it. It fails if it skips a test. */
-  readonly isRequired?: boolean;
+  readonly tag?: 'release';
+  /** Every default run has it. It fails if it skips a test. */
+  readonly isCore?: boolean;
   /** The setups that must have passed. */
   readonly needs?: readonly string[];
   /** A line of Node that users should run. Absent: the installed one. */

@@ -4,15 +4,10 @@ import { CONFORMANCE, DEPLOY, INTEGRATION, type ProjectOptions, project } from '
 import type { Step } from './step.ts';
 
 export interface Suite extends Step {
-  readonly lane: 'quick' | 'cluster' | 'system' | 'lab';
-  /** An estimate, which only orders the long runs. */
+  /** Its usual wall time beside another suite. The slices are balanced by this estimate. */
   readonly seconds: number;
-  /** `.ci/run release` has it instead of `.ci/run full`. */
-  readonly isForRelease?: boolean;
-  /** Its smoke test runs the tests with the tag `smoke`, with these differences. */
-  readonly smoke?: Partial<Step>;
-  /** Instead of a smoke test: the suite of the default run that tests the same area. */
-  readonly coveredBy?: string;
+  /** Why no slice has it, but only `.ci/run release`. */
+  readonly releaseOnly?: string;
 }
 
 export type More = Partial<Suite>;
@@ -26,7 +21,6 @@ export function inFolder(name: string, folder: string, options?: ProjectOptions)
 export function integration(name: string, seconds: number, paths: string, more: More = {}): Suite {
   return {
     name,
-    lane: 'cluster',
     seconds,
     projects: [INTEGRATION],
     files: paths
@@ -41,12 +35,10 @@ export function integration(name: string, seconds: number, paths: string, more: 
 export function deploy(name: string, seconds: number, paths: string, more: More = {}): Suite {
   return {
     name,
-    lane: 'system',
     seconds,
     projects: [DEPLOY],
     files: paths.split(' ').map((path) => `test/deploy/${path}`),
     needs: ['build', 'debian', 'tools'],
-    smoke: { needs: ['build', 'debian'] },
     node: 24,
     ...more,
   };
@@ -56,7 +48,6 @@ export function deploy(name: string, seconds: number, paths: string, more: More 
 export function conformance(name: string, seconds: number, files: string, more: More = {}): Suite {
   return {
     name,
-    lane: 'system',
     seconds,
     projects: [CONFORMANCE],
     files: files.split(' ').map((file) => `test/sdk/conformance/${file}.test.ts`),

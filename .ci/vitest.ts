@@ -8,7 +8,7 @@ export interface Report {
   readonly testResults: readonly {
     readonly name: string;
     readonly assertionResults: readonly {
-      readonly title: string;
+      readonly fullName: string;
       readonly status: string;
       readonly tags: readonly string[];
     }[];
@@ -33,7 +33,7 @@ export function vitestCommand(step: Step, reportPath: string): readonly string[]
   return [
     ...['node_modules/.bin/vitest', 'run', ...files],
     ...(step.projects ?? []).flatMap(({ name }) => ['--project', name]),
-    ...(step.testName === undefined ? [] : ['--testNamePattern', step.testName]),
+    ...(step.testNames === undefined ? [] : ['--testNamePattern', step.testNames.join('|')]),
     ...['--reporter=default', '--reporter=json', `--outputFile.json=${reportPath}`],
     `--tagsFilter=${step.tag ?? '!release'}`,
   ];
@@ -41,16 +41,22 @@ export function vitestCommand(step: Step, reportPath: string): readonly string[]
 
 /** Why a run that has exited with 0 fails nevertheless, or undefined. */
 export function judgeReport(step: Step, { testResults }: Report): string | undefined {
-  const { tag, isRequired = false } = step;
+  const { tag, isCore = false, testNames = [''] } = step;
   const files = testResults.map(({ name, assertionResults }) => ({
     name,
     tests: assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag)),
   }));
   const empty = files.find(({ tests }) => tests.length === 0);
   if (empty !== undefined) return `it selects no test of ${empty.name}`;
-  const selected = files.flatMap(({ tests }) => tests);
-  if (!selected.some(({ status }) => status === 'passed')) return 'it has run no test';
-  const skipped = selected.find(({ status }) => status !== 'passed');
-  const isStrict = isRequired || tag !== undefined;
-  return isStrict && skipped !== undefined ? `it has skipped "${skipped.title}"` : undefined;
+  for (const pattern of testNames) {
+    const selected = files
+      .flatMap(({ tests }) => tests)
+      .filter(({ fullName }) => new RegExp(pattern).test(fullName));
+    if (!selected.some(({ status }) => status === 'passed'))
+      return pattern === '' ? 'it has run no test' : `it has run no test that matches ${pattern}`;
+    const skipped = selected.find(({ status }) => status !== 'passed');
+    if ((isCore || tag !== undefined) && skipped !== undefined)
+      return `it has skipped "${skipped.fullName}"`;
+  }
+  return undefined;
 }

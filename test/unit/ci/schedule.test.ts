@@ -2,14 +2,14 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { DEFAULT_RUN, suitesOf, withoutNamespaces, withSetups } from '../../../.ci/plan.ts';
+import { defaultRunOf, suitesOf, withoutNamespaces, withSetups } from '../../../.ci/plan.ts';
 import { schedule } from '../../../.ci/schedule.ts';
 import { setupsIn } from '../../../.ci/setups.ts';
 import type { Step } from '../../../.ci/step.ts';
 
 const SETUPS = setupsIn('cache');
-const DEFAULT = withSetups(DEFAULT_RUN, SETUPS);
-const FULL = withSetups(suitesOf('full'), SETUPS);
+const DEFAULT = withSetups(suitesOf(defaultRunOf(0)), SETUPS);
+const FULL = withSetups(suitesOf(['full']), SETUPS);
 
 /** `turns`: how many turns of the event loop each step takes. A failing one takes one. */
 async function play(steps: readonly Step[], { turns = [5], failing = '', stopsAtFailure = true }) {

@@ -1,10 +1,17 @@
-// No test file escapes CI, and no suite escapes its default run.
+// No test file escapes CI, and no suite escapes the rotation.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { expect, it } from 'vitest';
 import { createVitest } from 'vitest/node';
-import { ALL_SUITES, DEFAULT_RUN, suitesOf, withSetups } from '../../../.ci/plan.ts';
+import {
+  ALL_SUITES,
+  defaultRunOf,
+  SLICES,
+  slotSeconds,
+  suitesOf,
+  withSetups,
+} from '../../../.ci/plan.ts';
 import { setupsIn } from '../../../.ci/setups.ts';
 import type { Step } from '../../../.ci/step.ts';
 import { testFilesOf } from '../../../.ci/vitest.ts';
@@ -17,33 +24,29 @@ const FOUND = (await vitest.globTestSpecifications().finally(() => vitest.close(
 
 const namesOf = (steps: readonly Step[]): readonly string[] => steps.map(({ name }) => name);
 
-it('the default run starts with the static checks and the test command of the README', () => {
-  expect(namesOf(DEFAULT_RUN).filter((name) => !name.startsWith('smoke-'))).toEqual([
-    ...['static', 'unit', 'slow', 'adapters', 'sample-seeds'],
-    ...['conformance', 'conformance-go'],
-    ...['conformance-java', 'java-static', 'conformance-python', 'python-static'],
-    ...[
-      'databases',
-      'orms',
-      'host',
-      'blocks',
-      'recorded-data',
-      'rolling-upgrade',
-      'previous-leader',
-      'go-test',
-    ],
-  ]);
-  expect(readFileSync('README.md', 'utf8')).toContain(`\n${DEFAULT_RUN[1]!.command}\n`);
-  expect(DEFAULT_RUN.filter(({ isRequired }) => !isRequired)).toEqual([]);
+it('the core starts with the static checks and the test command of the README', () => {
+  const [first, second] = suitesOf(defaultRunOf(3));
+  expect(first!.name).toBe('static');
+  expect(readFileSync('README.md', 'utf8')).toContain(`\n${second!.command}\n`);
 });
 
-it('every other suite has a smoke test, or names the suite of the default run that covers it', () => {
-  const without = ALL_SUITES.filter(({ name, isRequired, coveredBy, smoke }) => {
-    if (isRequired || smoke?.command !== undefined) return false;
-    if (coveredBy !== undefined) return !namesOf(DEFAULT_RUN).includes(coveredBy);
-    return suitesOf(`smoke-${name}`).flatMap(testFilesOf).length === 0;
-  });
-  expect(namesOf(without)).toEqual([]);
+it('the core has the static checks and the conformance suite of each SDK', () => {
+  const ofSdks = ['go', 'java', 'python'].flatMap((sdk) => [`${sdk}-static`, `conformance-${sdk}`]);
+  expect(namesOf(suitesOf(['core']))).toEqual(expect.arrayContaining(['conformance', ...ofSdks]));
+});
+
+it.each([0, 4_321])(
+  'ten commits from number %i on run every suite that is not for a release',
+  (at) => {
+    const words = new Set(Array.from({ length: 10 }, (_, next) => defaultRunOf(at + next)).flat());
+    const run = [...words, 'release'].flatMap((word) => suitesOf([word]));
+    expect(namesOf(run).toSorted()).toEqual(namesOf(ALL_SUITES).toSorted());
+    expect(new Set(suitesOf(['full']))).toEqual(new Set(suitesOf([...words])));
+  },
+);
+
+it('no slice is estimated at over 12 minutes of two cores', () => {
+  expect(Math.max(...SLICES.map(slotSeconds))).toBeLessThanOrEqual(2 * 12 * 60);
 });
 
 it('`npm test` has a test of each promise', () => {
@@ -70,22 +73,15 @@ it('Vitest finds every test file, in a project of a suite that selects the file'
   expect(tests.filter((path) => !covered.has(path))).toEqual([]);
 });
 
-it.each([
-  ['smoke', DEFAULT_RUN],
-  ['release', suitesOf('release')],
-] as const)('every test with the tag %s is in its run', (tag, run) => {
-  const selected = run.filter((step) => step.tag === tag).flatMap(testFilesOf);
-  expect(new Set(selected)).toEqual(new Set(testFilesOf({ files: ['test/'], tag })));
-});
-
-it.each(['full release', 'quick cluster system lab'])('%s have every suite once', (words) => {
-  expect(namesOf(words.split(' ').flatMap(suitesOf)).toSorted()).toEqual(
-    namesOf(ALL_SUITES).toSorted(),
+it('every test with the tag release is in that run', () => {
+  const selected = suitesOf(['release']).filter(({ tag }) => tag === 'release');
+  expect(new Set(selected.flatMap(testFilesOf))).toEqual(
+    new Set(testFilesOf({ files: ['test/'], tag: 'release' })),
   );
 });
 
 it('the table names only what exists, and each name once', () => {
-  const steps = withSetups([...new Set([...ALL_SUITES, ...DEFAULT_RUN])], setupsIn('cache'));
+  const steps = withSetups(ALL_SUITES, setupsIn('cache'));
   const names = namesOf(steps);
   expect(names).toEqual([...new Set(names)]);
   expect(steps.flatMap(({ needs = [] }) => needs).filter((one) => !names.includes(one))).toEqual(

@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import type { Step } from '../../../.ci/step.ts';
 import { judgeReport, vitestCommand } from '../../../.ci/vitest.ts';
 
-const REQUIRED: Step = { name: 'suite', isRequired: true };
-const SMOKE: Step = { ...REQUIRED, tag: 'smoke' };
+const CORE: Step = { name: 'suite', isCore: true };
+const TAGGED: Step = { name: 'suite', tag: 'release' };
 
 /** A test is its status, followed by its tags. */
 function judged(step: Step, ...files: readonly (readonly string[])[]): string | undefined {
@@ -13,15 +13,15 @@ function judged(step: Step, ...files: readonly (readonly string[])[]): string | 
     name: `file ${at}`,
     assertionResults: tests.map((test, position) => {
       const [status = '', ...tags] = test.split(' ');
-      return { title: `test ${position}`, status, tags };
+      return { fullName: `test ${position}`, status, tags };
     }),
   }));
   return judgeReport(step, { testResults });
 }
 
-it('a required suite may skip no test', () => {
-  expect(judged(REQUIRED, ['passed', 'skipped'])).toBe('it has skipped "test 1"');
-  expect(judged(REQUIRED, ['passed', 'passed'])).toBeUndefined();
+it('a suite of the core may skip no test', () => {
+  expect(judged(CORE, ['passed', 'skipped'])).toBe('it has skipped "test 1"');
+  expect(judged(CORE, ['passed', 'passed'])).toBeUndefined();
 });
 
 it('another suite may skip some tests, but not all', () => {
@@ -29,19 +29,25 @@ it('another suite may skip some tests, but not all', () => {
   expect(judged({ name: 'suite' }, ['skipped'])).toBe('it has run no test');
 });
 
-it('a smoke test may skip only the tests without its tag', () => {
-  expect(judged(SMOKE, ['passed smoke', 'skipped'])).toBeUndefined();
-  expect(judged(SMOKE, ['passed smoke', 'skipped smoke'])).toBe('it has skipped "test 1"');
+it('a suite with a tag may skip only the tests without its tag', () => {
+  expect(judged(TAGGED, ['passed release', 'skipped'])).toBeUndefined();
+  expect(judged(TAGGED, ['passed release', 'skipped release'])).toBe('it has skipped "test 1"');
 });
 
 it('a selection that matches nothing fails', () => {
-  expect(judged(SMOKE, ['passed smoke'], ['skipped'])).toBe('it selects no test of file 1');
-  expect(() => vitestCommand({ ...SMOKE, files: ['test/unit/raft/scenarios/'] }, '')).toThrow(
+  expect(judged(TAGGED, ['passed release'], ['skipped'])).toBe('it selects no test of file 1');
+  expect(() => vitestCommand({ ...TAGGED, files: ['test/unit/raft/scenarios/'] }, '')).toThrow(
     'no test has',
   );
 });
 
-it('a tagged test may not be skipped, even if its suite is not required', () => {
-  const step: Step = { name: 'suite', tag: 'smoke' };
-  expect(judged(step, ['passed smoke', 'skipped smoke'])).toBe('it has skipped "test 1"');
+it('a suite of the core may skip only the tests that its names do not select', () => {
+  const step = { ...CORE, testNames: ['test [01]'] };
+  expect(judged(step, ['passed', 'passed', 'skipped'])).toBeUndefined();
+  expect(judged(step, ['passed', 'skipped'])).toBe('it has skipped "test 1"');
+});
+
+it('a renamed test does not drop out of the suite that names it', () => {
+  const step = { name: 'suite', testNames: ['test 0', 'the audit'] };
+  expect(judged(step, ['passed', 'skipped'])).toBe('it has run no test that matches the audit');
 });

@@ -1,7 +1,15 @@
-// The start of the list in suites.ts: the suites that the default run has in full.
+// The start of the list in suites.ts: the suites that every default run has.
 
-import { ADAPTERS, DATABASES, DEPLOY, LONG_TIMEOUTS, SLOW, UNIT } from './projects.ts';
-import { conformance, inFolder, integration, type More, type Suite } from './suite.ts';
+import {
+  ADAPTERS,
+  DATABASES,
+  DEPLOY,
+  LONG_TIMEOUTS,
+  SHARED_WORKERS,
+  SLOW,
+  UNIT,
+} from './projects.ts';
+import { conformance, deploy, inFolder, integration, type More, type Suite } from './suite.ts';
 
 export const JAVA: More = {
   env: { CONFORMANCE_SDK: 'java' },
@@ -16,24 +24,22 @@ export const PYTHON: More = {
 /** See test/support/variants.ts. */
 const SAMPLE = { ASSENT_VARIANTS: 'sample' };
 
-/** The clients never pause, so they take both cores. The tag `smoke` selects the upgrade and its audit. */
+/** The clients never pause, so they take both cores. */
 export const UNDER_LOAD = {
   needs: ['build', 'previous-release'],
   node: 24,
   load: 'alone',
 } as const;
 
-export const REQUIRED: readonly Suite[] = [
+export const CORE: readonly Suite[] = [
   {
     name: 'static',
-    lane: 'quick',
     seconds: 400,
     command: 'npm run typecheck && npm run lint && npm run deps && npm run unused',
     network: 'noPorts',
   },
   {
     name: 'unit',
-    lane: 'quick',
     seconds: 90,
     command: 'npm install-test',
     prints: /Tests +\d+ passed \(/,
@@ -43,17 +49,15 @@ export const REQUIRED: readonly Suite[] = [
     // The README's command must pass without a build.
     load: 'first',
   },
-  { name: 'slow', lane: 'quick', seconds: 130, projects: [SLOW], network: 'noPorts' },
+  { name: 'slow', seconds: 130, projects: [SLOW], network: 'noPorts' },
   {
     name: 'adapters',
-    lane: 'quick',
     seconds: 320,
     projects: [ADAPTERS],
     needs: ['build', 'debian'],
   },
   {
     name: 'sample-seeds',
-    lane: 'quick',
     seconds: 150,
     command: 'node --import tsx test/simulation/sample.ts',
     node: 24,
@@ -61,10 +65,20 @@ export const REQUIRED: readonly Suite[] = [
   },
   conformance('conformance', 60, 'sdk'),
   conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
+  {
+    name: 'go-static',
+    seconds: 60,
+    command: `! gofmt -l sdk/go bench/workflows/go | grep . &&
+      for module in $(find sdk/go -name go.mod -not -path '*/testdata/*' -printf '%h '); do
+        (cd "$module" && go vet ./... && "$ASSENT_STATICCHECK" ./...) || exit
+      done`,
+    env: { GOWORK: 'off', GOFLAGS: '-buildvcs=false' },
+    needs: ['debian', 'go-drivers', 'staticcheck'],
+    network: 'noPorts',
+  },
   conformance('conformance-java', 50, 'sdk', JAVA),
   {
     name: 'java-static',
-    lane: 'quick',
     seconds: 40,
     command:
       'mvn -B -q -f sdk/java -Dassent.target=target/static spotless:check checkstyle:check compile',
@@ -74,7 +88,6 @@ export const REQUIRED: readonly Suite[] = [
   conformance('conformance-python', 120, 'sdk', PYTHON),
   {
     name: 'python-static',
-    lane: 'quick',
     seconds: 25,
     command: `cd sdk/python && PATH="$ASSENT_VENV/bin:$PATH" && ruff check . ../../bench/workflows/python && ruff format --check . ../../bench/workflows/python && mypy &&
       cd ../../examples/marketplace/python && sdk=../../../sdk/python &&
@@ -85,7 +98,6 @@ export const REQUIRED: readonly Suite[] = [
   },
   {
     name: 'databases',
-    lane: 'system',
     seconds: 190,
     projects: [DATABASES],
     files: ['test/sdk/databases/'],
@@ -94,19 +106,16 @@ export const REQUIRED: readonly Suite[] = [
   },
   {
     ...inFolder('orms', 'test/sdk/orms/', { fileParallelism: false }),
-    lane: 'system',
     seconds: 70,
     needs: ['debian', 'database-servers', 'orm-packages'],
   },
   {
     ...inFolder('host', 'test/sdk/host-application/'),
-    lane: 'system',
     seconds: 30,
     needs: ['build', 'debian', 'host-packages'],
   },
   {
     name: 'blocks',
-    lane: 'system',
     seconds: 70,
     projects: [DEPLOY],
     files: ['test/deploy/docs-blocks/'],
@@ -129,20 +138,34 @@ export const REQUIRED: readonly Suite[] = [
   ),
   integration('rolling-upgrade', 100, 'upgrades/changes-under-load', {
     ...UNDER_LOAD,
-    tag: 'smoke',
+    testNames: ['is upgraded, goes back', 'has lost and doubled nothing'],
   }),
   integration('previous-leader', 40, 'upgrades/previous-leader', {
     needs: ['build', 'previous-release'],
     node: 24,
   }),
+  integration('protocol', 110, 'protocol/', { load: 'waiting' }),
+  integration('client', 110, 'client/', {
+    needs: ['build', 'debian'],
+  }),
+  integration('operations', 90, 'operations/ features/jobs/'),
+  integration(
+    'features',
+    50,
+    'features/discovery/ features/archive/archive features/archive/encryption features/tracing/tracing features/webhooks/webhooks',
+  ),
   {
-    // `go-sdk` adds staticcheck and the race detector, which take minutes to build.
-    name: 'go-test',
-    lane: 'system',
-    seconds: 120,
-    command: `for module in $(find sdk/go -name go.mod -not -path '*/testdata/*' -printf '%h '); do go vet -C "$module" ./... || exit; done
-      npm run --silent test:go-sdk -- -race=false`,
-    env: { ...LONG_TIMEOUTS, GOWORK: 'off', GOFLAGS: '-buildvcs=false' },
-    needs: ['build', 'debian', 'database-servers', 'go-drivers', 'dtm'],
+    ...inFolder('providers', 'test/sdk/payment-providers/'),
+    seconds: 60,
+    needs: ['payment-servers'],
   },
+  {
+    ...inFolder('abuse', 'test/cluster/hostile-requests/abuse/', {
+      ...SHARED_WORKERS,
+      env: LONG_TIMEOUTS,
+    }),
+    seconds: 50,
+    needs: ['build'],
+  },
+  deploy('proxies', 60, 'proxies/', { needs: ['build', 'debian'] }),
 ];
