@@ -17,7 +17,6 @@ from sqlalchemy import create_engine, make_url, text
 from assent import Client, State, Step
 from assent.sqlalchemy import Barrier
 
-PROGRAMS = Path(os.environ.get("ASSENT_PYTHON_PROGRAMS", Path(__file__).parent.parent))
 ROUNDS = int(os.environ.get("ASSENT_HOST_ROUNDS", "3"))
 TENANTS = ("acme", "zenith")
 SERVERS = ("uvicorn on_fastapi:app --fd {}", "gunicorn on_flask:app -k gevent -b fd://{}")
@@ -52,7 +51,7 @@ class Program:
     def start(self):
         self._process = subprocess.Popen(
             [sys.executable, "-m", *self._words],
-            cwd=PROGRAMS / "tests/host",
+            cwd=Path(__file__).parent / "host",
             env=self._env,
             pass_fds=[self.socket.fileno()],
             start_new_session=True,

@@ -9,14 +9,13 @@ import { expect, it, onTestFinished } from 'vitest';
 import { barrierSchema, createClient } from '../../../src/client/index.ts';
 import { freePorts } from '../../support/free-ports.ts';
 import { until } from '../../support/local-cluster.ts';
-import { programsIn } from '../../support/released-programs.ts';
 import { post as postJson } from '../conformance/lib/http.ts';
 import { DevNode } from '../conformance/lib/node.ts';
 import { startPostgreSql } from '../databases/index.ts';
 import { temporaryFolder } from '../databases/server-process.ts';
 import { Shop } from './shop.ts';
 
-const APP = programsIn('test/sdk/host-application/app');
+const APP = join(import.meta.dirname, 'app');
 const ROUNDS = Number(process.env['HOST_ROUNDS'] ?? 1);
 const BACKLOG = 1_000;
 const WAIT_MS = 120_000;
@@ -148,58 +147,53 @@ it('keeps exact balances, and harms no other request', {
   expect(shop.errors).not.toMatch(/Dtm\w*Warning/);
 });
 
-// An earlier release's application has a larger pool.
-it.skipIf(process.env['ASSENT_RELEASE'] !== undefined)(
-  'drains a backlog with a default pool, while an ordinary route keeps responding',
-  {
-    timeout: 2 * WAIT_MS,
-  },
-  async () => {
-    const folder = await temporaryFolder('host');
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const { env, rows } = await openDatabases();
-    const node = await DevNode.start(folder, []);
-    onTestFinished(() => node.stop());
-    const [port = 0] = await freePorts(1);
-    const origin = `http://127.0.0.1:${port}`;
-    const shop = new Shop(APP, folder, {
-      ...env,
-      PORT: String(port),
-      GATEWAY: origin,
-      ASSENT_URL: node.origin,
+it('drains a backlog with a default pool, while an ordinary route keeps responding', {
+  timeout: 2 * WAIT_MS,
+}, async () => {
+  const folder = await temporaryFolder('host');
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const { env, rows } = await openDatabases();
+  const node = await DevNode.start(folder, []);
+  onTestFinished(() => node.stop());
+  const [port = 0] = await freePorts(1);
+  const origin = `http://127.0.0.1:${port}`;
+  const shop = new Shop(APP, folder, {
+    ...env,
+    PORT: String(port),
+    GATEWAY: origin,
+    ASSENT_URL: node.origin,
+  });
+  onTestFinished(() => shop.stop());
+  await shop.ready;
+  const direct = async (action: string, more = {}): Promise<void> => {
+    const target = `/v1/targets/${encodeURIComponent(`127.0.0.1:${port}`)}/${action}`;
+    expect(await postJson(node.origin, target, { reason: 'backlog', ...more })).toMatchObject({
+      status: 200,
     });
-    onTestFinished(() => shop.stop());
-    await shop.ready;
-    const direct = async (action: string, more = {}): Promise<void> => {
-      const target = `/v1/targets/${encodeURIComponent(`127.0.0.1:${port}`)}/${action}`;
-      expect(await postJson(node.origin, target, { reason: 'backlog', ...more })).toMatchObject({
-        status: 200,
-      });
-    };
+  };
 
-    const client = createClient({ endpoints: [node.origin] });
-    // The cluster can pause only a target that it has called.
-    await client
-      .msg({ waitResult: true })
-      .add({ action: `${origin}/north/reward`, payload: {} })
-      .submit();
-    await direct('pause');
-    const step = { action: `${origin}/north/pay`, payload: { buyer: 'funded', seats: 1 } };
-    for (let sent = 0; sent < BACKLOG; sent += 100)
-      await Promise.all(Array.from({ length: 100 }, () => client.msg().add(step).submit()));
-    await direct('limits', { releasePerSecond: BACKLOG });
-    await direct('resume');
+  const client = createClient({ endpoints: [node.origin] });
+  // The cluster can pause only a target that it has called.
+  await client
+    .msg({ waitResult: true })
+    .add({ action: `${origin}/north/reward`, payload: {} })
+    .submit();
+  await direct('pause');
+  const step = { action: `${origin}/north/pay`, payload: { buyer: 'funded', seats: 1 } };
+  for (let sent = 0; sent < BACKLOG; sent += 100)
+    await Promise.all(Array.from({ length: 100 }, () => client.msg().add(step).submit()));
+  await direct('limits', { releasePerSecond: BACKLOG });
+  await direct('resume');
 
-    const paid = async () =>
-      (
-        await rows("SELECT (100000 - cents) / 10 FROM wallets WHERE buyer = 'funded'")
-      )[0]?.[0] as unknown;
-    let visits = 0;
-    do {
-      const signal = AbortSignal.timeout(WAIT_MS);
-      const response = await fetch(`${origin}/all/visits/${visits++}`, { method: 'POST', signal });
-      expect(response.status).toBe(200);
-    } while ((await paid()) !== BACKLOG);
-    expect(visits).toBeGreaterThan(2);
-  },
-);
+  const paid = async () =>
+    (
+      await rows("SELECT (100000 - cents) / 10 FROM wallets WHERE buyer = 'funded'")
+    )[0]?.[0] as unknown;
+  let visits = 0;
+  do {
+    const signal = AbortSignal.timeout(WAIT_MS);
+    const response = await fetch(`${origin}/all/visits/${visits++}`, { method: 'POST', signal });
+    expect(response.status).toBe(200);
+  } while ((await paid()) !== BACKLOG);
+  expect(visits).toBeGreaterThan(2);
+});

@@ -1,7 +1,7 @@
 // Checks and tests every Go module under sdk/go, and follows its README. Needs a build, Go and the databases.
 //
 // Arguments go to `go test`, and leave out the rest: `npm run test:go-sdk -- -run Barrier`.
-// With ASSENT_RELEASE=VERSION, it runs only that release's host application and examples, on this SDK.
+// With ASSENT_RELEASE=VERSION, it runs only that release's README and examples, on this SDK.
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
@@ -12,7 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import { blocksIn } from '../../support/manual.ts';
 import { type Stops, startFixtures } from './go-sdk/fixtures.ts';
 import { followReadme } from './go-sdk/readme.ts';
-import { checkOutPrograms, HOST, README, WALLET } from './go-sdk/release.ts';
+import { checkOutPrograms, README, WALLET } from './go-sdk/release.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const SDK = join(ROOT, 'sdk/go');
@@ -59,15 +59,12 @@ async function checkWorkflowCode(stops: Stops): Promise<void> {
 
 async function testRelease(release: string, stops: Stops): Promise<void> {
   const root = checkOutPrograms(release, stops);
-  // vet rejects an example that is named after a deleted function, even if it does not call that.
-  await go(join(root, 'sdk/go'), ['test', '-vet=off', '-count=1', '-run', '^Example', './...']);
+  await go(join(root, 'sdk/go'), ['test', '-count=1', '-run', '^Example', './...']);
   await run('npx', ROOT, ['vitest', 'run', 'test/sdk/marketplace/audit', '-t', 'wallet in Go'], {
     ASSENT_GO_WALLET: join(root, WALLET),
     ASSENT_MARKETPLACE_ROUNDS: '1',
   });
   await followReadme(stops, blocksIn(README, readFileSync(join(root, README), 'utf8')));
-  const env = { ASSENT_FIXTURES: JSON.stringify(await startFixtures(stops)) };
-  await go(join(root, HOST), ['test', '-count=1', '-timeout=8m', './...'], env);
 }
 
 async function testSdk(stops: Stops): Promise<void> {

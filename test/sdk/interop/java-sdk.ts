@@ -2,13 +2,13 @@
 //
 // Arguments go to one `mvn test`, and leave out the rest: `npm run test:java-sdk -- -pl core`.
 // `--short` runs offline: the host application, and the tests that need no database.
-// With ASSENT_RELEASE=VERSION, it runs that release's host application and README on this SDK.
+// With ASSENT_RELEASE=VERSION, it only follows that release's README on this SDK.
 
 import { join } from 'node:path';
 import { startMariaDb, startMySql, startPostgreSql } from '../databases/index.ts';
 import type { Stops } from './go-sdk/fixtures.ts';
 import { followReadme } from './java-sdk/readme.ts';
-import { readmeOf, sdkWithHostOf } from './java-sdk/release.ts';
+import { readmeOf } from './java-sdk/release.ts';
 import { run } from './java-sdk/run.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
@@ -16,19 +16,16 @@ const DATABASES = { POSTGRESQL: startPostgreSql, MARIADB: startMariaDb, MYSQL: s
 
 const SHORT = ['-o', '-Dtest=*Test,!bank.*Test,!wiring.*Test,!JdbcBarrierTest*'];
 
-const HOST_ONLY = ['-Dtest=host.*Test', '-Dsurefire.failIfNoSpecifiedTests=false'];
-
-const release = process.env['ASSENT_RELEASE'];
 const isShort = process.argv.includes('--short');
 const given = isShort ? SHORT : process.argv.slice(2);
-const stops: Stops = [];
-try {
+
+async function testSdk(stops: Stops): Promise<void> {
   const env: NodeJS.ProcessEnv = {
     ...process.env,
     ASSENT_NODE: join(ROOT, 'dist/server/assent-node.cjs'),
   };
   for (const [name, start] of Object.entries(
-    isShort || release !== undefined ? { POSTGRESQL: startPostgreSql } : DATABASES,
+    isShort ? { POSTGRESQL: startPostgreSql } : DATABASES,
   )) {
     const server = await start();
     if (server.kind === 'skipped') throw new Error(server.reason);
@@ -40,15 +37,15 @@ try {
     '-Dtest=bank.*Test,host.*Test,wiring.*Test,assent.spring.*Test',
     '-Dsurefire.failIfNoSpecifiedTests=false',
   ];
-  if (release === undefined) {
-    for (const args of given.length > 0 ? [given] : [[], onBoot4])
-      await run('mvn', ['-B', '-ntp', 'test', ...args], { cwd: join(ROOT, 'sdk/java'), env });
-    if (given.length === 0) await followReadme(stops);
-  } else {
-    const cwd = sdkWithHostOf(release, stops);
-    await run('mvn', ['-B', '-ntp', 'test', ...HOST_ONLY], { cwd, env });
-    await followReadme(stops, readmeOf(release));
-  }
+  for (const args of given.length > 0 ? [given] : [[], onBoot4])
+    await run('mvn', ['-B', '-ntp', 'test', ...args], { cwd: join(ROOT, 'sdk/java'), env });
+  if (given.length === 0) await followReadme(stops);
+}
+
+const stops: Stops = [];
+try {
+  const release = process.env['ASSENT_RELEASE'];
+  await (release === undefined ? testSdk(stops) : followReadme(stops, readmeOf(release)));
 } finally {
   for (const stop of stops.reverse()) await stop();
 }

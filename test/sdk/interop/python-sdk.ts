@@ -2,7 +2,7 @@
 // and the virtual environment of sdk/python/tests/install.sh.
 //
 // Arguments go to pytest: `npm run test:python-sdk -- -k django`.
-// With ASSENT_RELEASE=VERSION, test_host, test_readme and test_guide run that release's programs.
+// With ASSENT_RELEASE=VERSION, it runs only the programs of that release's README and guide.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,10 +25,11 @@ try {
     PYTHONPATH: join(PYTHON_SDK, 'src'),
   };
   const release = process.env['ASSENT_RELEASE'];
+  const files = release === undefined ? [] : ['tests/test_readme.py', 'tests/test_guide.py'];
   if (release !== undefined) {
     const folder = mkdtempSync(join(tmpdir(), 'assent-python-release-'));
     stops.push(() => rm(folder, { recursive: true }));
-    const archive = ['archive', commitOf(release), 'README.md', 'docs', 'tests/host'];
+    const archive = ['archive', commitOf(release), 'README.md', 'docs'];
     const input = execFileSync('git', archive, { cwd: PYTHON_SDK });
     execFileSync('tar', ['-x', '-C', folder], { input });
     env['ASSENT_PYTHON_PROGRAMS'] = folder;
@@ -39,7 +40,7 @@ try {
     stops.push(() => server.stop());
     env[`ASSENT_TEST_${name}`] = server.url;
   }
-  const args = ['-m', 'pytest', '-p', 'assent.testing', ...process.argv.slice(2)];
+  const args = ['-m', 'pytest', '-p', 'assent.testing', ...files, ...process.argv.slice(2)];
   const pytest = spawn(PYTHON, args, { cwd: PYTHON_SDK, env, stdio: 'inherit' });
   await once(pytest, 'exit');
   process.exitCode = pytest.exitCode ?? 1;

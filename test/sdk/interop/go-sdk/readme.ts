@@ -3,15 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -73,15 +65,12 @@ export async function followReadme(stops: Stops, program = BLOCKS): Promise<stri
     if (comment.startsWith('file: ')) writeFileSync(join(cwd, comment.slice(6)), text);
   assert.equal(shell('gofmt -d .'), '');
   const ports = `--listen.httpPort ${httpPort} --listen.grpcPort 0 --listen.peerPort 0`;
-  // Up to 1.0.0-rc.4, the program served signed calls.
-  const isSigned = existsSync(join(cwd, 'cluster-keys.json'));
-  const keys = isSigned ? '--participants.signingKeysFile cluster-keys.json' : '';
-  await start(`exec assent-node --dev ${keys} ${ports} --node.dataDir ../data`, /HTTP API/);
+  await start(`exec assent-node --dev ${ports} --node.dataDir ../data`, /HTTP API/);
   await start(block('start'), /^ready/);
   assert.equal(shell(block('run')), block('prints'));
   const forged = 'internal/credit?gid=payout-1&trans_type=workflow&branch_id=debit&op=rollback';
   const status = `curl -so /dev/null -w '%{http_code}' -d '{"cents":1}' "127.0.0.1:$PORT/${forged}"`;
-  assert.equal(shell(status), isSigned ? '401' : '404');
+  assert.equal(shell(status), '404');
   assert.match(shell(block('test')), /^PASS$/m);
   return cwd;
 }
