@@ -26,8 +26,6 @@ const apiPrefix = "/api/dtmsvr"
 type Options struct {
 	// Endpoints are the nodes of the cluster, ideally all of them, such as http://127.0.0.1:36789.
 	Endpoints []string
-	// Defaults is optional, and selects nothing.
-	Defaults Defaults
 	// WithoutReceipts lists up to 32 services that use no SDK of Assent, and so send no receipt. Each is the beginning
 	// of their URLs, such as https://mail.example.com or http://partner/api/.
 	WithoutReceipts []string
@@ -89,7 +87,7 @@ func newClient(options Options) (*Client, error) {
 		checkDuration("AttemptTimeout", options.AttemptTimeout), checkDuration("TotalTimeout", options.TotalTimeout),
 		checkDuration("Backoff", options.Backoff), checkDuration("BackoffMax", options.BackoffMax),
 		checkDuration("CallTimeout", options.CallTimeout),
-		options.Defaults.check(), checkPrefixes(options.WithoutReceipts),
+		checkPrefixes(options.WithoutReceipts),
 	); err != nil {
 		return nil, err
 	}

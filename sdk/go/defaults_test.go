@@ -22,14 +22,6 @@ func TestDefaults(t *testing.T) {
 	plain := assent.Options{Endpoints: []string{node.URL}}
 	proven := reply(200, "{}", core.ReceiptHeader, core.EmptyReceipt)
 
-	t.Run("the option selects nothing", func(t *testing.T) {
-		s := newService(t, nil)
-		saga := assent.Saga{Steps: []assent.SagaStep{{Action: s.url + "/mail", Compensate: assent.NoCall}}}
-		is(t, node.NewClient(assent.Options{}).RunSaga(t.Context(), "repeated", saga))
-		is(t, node.NewClient(assent.Options{Defaults: assent.Defaults1_0}).RunSaga(t.Context(), "repeated", saga))
-		s.got(t, "/mail null")
-	})
-
 	t.Run("a prefix ends at a boundary", func(t *testing.T) {
 		s, options := newService(t, map[string]http.HandlerFunc{"/mail": bare(reply(200, "{}")), "/mailbox": bare(reply(200, "{}"))}), plain
 		options.WithoutReceipts = []string{s.url + "/mail"}
@@ -53,18 +45,10 @@ func TestDefaults(t *testing.T) {
 			_, err := durable.NewClient(assent.Options{Endpoints: plain.Endpoints, WithoutReceipts: []string{prefix}})
 			return err
 		}
-		for _, prefix := range []string{"http://", "HTTPS:", "/", "*", " http://a", "http://a,http://b"} {
+		for _, prefix := range []string{"", "http://", "HTTPS:", "/", "*", " http://a", "http://a,http://b"} {
 			is(t, errorOfPrefix(prefix), assent.ErrUsage)
 		}
 		is(t, errorOfPrefix("mail:9000/pkg.Mail/"), nil)
-	})
-
-	t.Run("invalid options are rejected", func(t *testing.T) {
-		for _, options := range []assent.Options{{Defaults: "2.0"}, {WithoutReceipts: []string{""}}} {
-			options.Endpoints = plain.Endpoints
-			_, err := durable.NewClient(options)
-			is(t, err, assent.ErrUsage)
-		}
 	})
 }
 

@@ -78,8 +78,6 @@ import type { XaResource } from './xa/resource.ts';
 export interface ClientOptions extends Partial<FailoverOptions> {
   /** Nodes of the cluster, ideally all: `http://host:36789`, or `host:36790` for gRPC. */
   readonly endpoints: readonly string[];
-  /** Optional, and without effect. */
-  readonly defaults?: '1.0';
   /**
    * The URL prefixes of the services that use no SDK of Assent, and so send no receipts, such as
    * `['https://mail.example.com']`. A step with an idempotency key, or a read-only step, needs no entry.
@@ -126,7 +124,6 @@ export interface ClientOptions extends Partial<FailoverOptions> {
 
 const CLIENT_OPTIONS: FieldsOf<ClientOptions> = {
   endpoints: true,
-  defaults: true,
   withoutReceipts: true,
   protocol: true,
   attemptTimeoutMs: true,

@@ -18,11 +18,7 @@ export interface Rules {
 }
 
 /** @throws UsageError */
-export function checkedRules({
-  defaults = DEFAULTS_MARK,
-  withoutReceipts = [],
-}: Rules & { readonly defaults?: unknown }): Rules {
-  if (defaults !== DEFAULTS_MARK) throw invalidOption('defaults', `'${DEFAULTS_MARK}'`, defaults);
+export function checkedRules({ withoutReceipts = [] }: Rules): Rules {
   const list: unknown = withoutReceipts;
   const isPrefix = (one: unknown): boolean =>
     isUrlPrefix(one) && /^[!-~]+$/.test(one) && one.length <= WITHOUT_RECEIPTS_CHARS_MAX;

@@ -37,14 +37,7 @@ export const DEFAULT_TIME_LIMIT = '90d';
 /** The default of `patience`: how long, in real time, a handler may block time skipping. */
 const STALL_TIMEOUT = '20s';
 
-export const CLUSTER_OPTIONS = [
-  'services',
-  'settings',
-  'library',
-  'patience',
-  'defaults',
-  'withoutReceipts',
-];
+export const CLUSTER_OPTIONS = ['services', 'settings', 'library', 'patience', 'withoutReceipts'];
 
 export class MemoryCluster implements TestCluster, ProcessDeps {
   readonly time: VirtualTime;
@@ -80,11 +73,8 @@ export class MemoryCluster implements TestCluster, ProcessDeps {
     });
     for (const [url, service] of Object.entries(options.services ?? {})) this.serve(url, service);
     this.library = options.library ?? { AssentClient, FailureError, BranchError };
-    const { defaults, withoutReceipts } = options;
-    this.#clientDefaults = {
-      ...(defaults !== undefined && { defaults }),
-      ...(withoutReceipts !== undefined && { withoutReceipts }),
-    };
+    const { withoutReceipts } = options;
+    this.#clientDefaults = withoutReceipts === undefined ? {} : { withoutReceipts };
     this.client = this.newClient();
     const reader = this.newClient();
     const { retentionMs } = transactionDefaults(settings.config);

@@ -50,8 +50,6 @@ export interface ClusterOptions<Client = AssentClient> {
   readonly library?: ClientLibrary<Client>;
   /** How long, in real time, a handler or a step may block time skipping. Default: '20s'. */
   readonly patience?: Duration;
-  /** Optional, and without effect. */
-  readonly defaults?: '1.0';
   /** As for your application's client. */
   readonly withoutReceipts?: readonly string[];
 }

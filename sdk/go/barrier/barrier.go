@@ -29,7 +29,6 @@ var ErrDuplicate = errors.New("barrier: the message was committed or refused bef
 
 // A Barrier runs transactions of the type Tx. It is safe for concurrent use.
 type Barrier[Tx any] struct {
-	name  string
 	table table
 	// database is comparable, and the same for all barriers on one pool.
 	database any
@@ -38,9 +37,6 @@ type Barrier[Tx any] struct {
 	invalid       error
 	hasDatabaseID atomic.Bool
 }
-
-// Name returns that of [WithName], or an empty string.
-func (b *Barrier[Tx]) Name() string { return b.name }
 
 // Call runs fn at most once for the branch and op, in one transaction with the barrier's rows. It commits
 // if fn returns nil, and otherwise rolls back. Fn must not end the transaction itself.

@@ -8,9 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"time"
-
-	"assent.example/assent"
-	"assent.example/assent/internal/core"
 )
 
 // A connection that cannot roll back in this time is closed, which rolls back as well.
@@ -20,24 +17,15 @@ const rollbackTimeout = 5 * time.Second
 type Option func(*options)
 
 type options struct {
-	name      string
 	table     string
 	isolation sql.IsolationLevel
-
-	defaults assent.Defaults
 }
 
 // WithTable names the table, with or without a schema. Default: dtm_barrier.barrier.
 func WithTable(name string) Option { return func(o *options) { o.table = name } }
 
-// WithName lets a worker also answer the check-backs that an earlier release has addressed to this name.
-func WithName(name string) Option { return func(o *options) { o.name = name } }
-
 // WithIsolation sets the level of the transactions. Default: the database's.
 func WithIsolation(level sql.IsolationLevel) Option { return func(o *options) { o.isolation = level } }
-
-// WithDefaults is optional, and selects nothing.
-func WithDefaults(defaults assent.Defaults) Option { return func(o *options) { o.defaults = defaults } }
 
 func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(context.Context, sql.IsolationLevel) (Tx, session, error)) *Barrier[Tx] {
 	o := options{table: defaultTable}
@@ -45,14 +33,10 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 		option(&o)
 	}
 	b := &Barrier[Tx]{
-		name:  o.name,
 		table: table{o.table, isMySQL},
 		begin: func(ctx context.Context) (Tx, session, error) { return begin(ctx, o.isolation) },
 	}
 	b.database = b
-	if o.defaults != "" && o.defaults != assent.Defaults1_0 {
-		b.invalid = usagef("WithDefaults takes assent.Defaults1_0, got %q", o.defaults)
-	}
 	b.protectPool(database)
 	if reflect.ValueOf(database).Comparable() {
 		b.database = database
@@ -60,9 +44,6 @@ func newBarrier[Tx any](database any, isMySQL bool, given []Option, begin func(c
 	// The name becomes a part of statements.
 	if !validTable.MatchString(o.table) {
 		b.invalid = usagef("%q is not a valid table name: letters, digits, _ and at most one dot", o.table)
-	}
-	if err := core.CheckName(o.name); o.name != "" && err != nil {
-		b.invalid = usagef("the name %v", err)
 	}
 	return b
 }

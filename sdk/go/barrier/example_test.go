@@ -40,7 +40,7 @@ func Example() {
 }
 
 func Example_message() {
-	b := barrier.Postgres(db, barrier.WithName("shop-db"))
+	b := barrier.Postgres(db)
 	worker, err := durable.NewWorker(client, durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{b}})
 	if err != nil {
 		log.Fatal(err)

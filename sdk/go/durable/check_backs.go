@@ -24,18 +24,9 @@ const (
 )
 
 func checkBarriers(barriers []Barrier) error {
-	for at, b := range barriers {
+	for _, b := range barriers {
 		if value := reflect.ValueOf(b); b == nil || value.Kind() == reflect.Pointer && value.IsNil() {
 			return usagef("one of the worker's Barriers is nil")
-		}
-		if b.Name() == "" {
-			continue
-		}
-		if err := core.CheckName(b.Name()); err != nil {
-			return usagef("a barrier's name %v", err)
-		}
-		if slices.ContainsFunc(barriers[:at], func(other Barrier) bool { return other.Name() == b.Name() }) {
-			return usagef("two barriers are named %s", b.Name())
 		}
 	}
 	return nil
@@ -67,12 +58,9 @@ func (c *checkBacks) addresses(ctx context.Context) (addresses []string, err err
 			c.worker.wire.Logger().Warn("worker may miss check-backs", "error", err)
 		}
 	}
-	for at, b := range c.barriers {
-		if c.ids[at] != "" {
-			addresses = append(addresses, core.AddressOfDatabase(c.ids[at]))
-		}
-		if b.Name() != "" {
-			addresses = append(addresses, b.Name())
+	for _, id := range c.ids {
+		if id != "" {
+			addresses = append(addresses, core.AddressOfDatabase(id))
 		}
 	}
 	return addresses, nil
@@ -103,20 +91,15 @@ func (c *checkBacks) readIDs(ctx context.Context, all bool) error {
 func (c *checkBacks) room() int { return max(0, checkBacksMax-int(c.running.Load())) }
 
 func (c *checkBacks) take(item workItem) func() (string, error) {
-	databaseID := ""
-	at := slices.IndexFunc(c.ids, func(id string) bool { return core.AddressOfDatabase(id) == item.Barrier })
-	if at >= 0 {
-		databaseID = c.ids[at]
-	} else {
-		at = slices.IndexFunc(c.barriers, func(b Barrier) bool { return b.Name() != "" && b.Name() == item.Barrier })
-	}
+	at := slices.IndexFunc(c.ids, func(id string) bool { return id != "" && core.AddressOfDatabase(id) == item.Barrier })
 	switch {
 	case at < 0:
-		return settled(outcomeError, usagef("this worker has no barrier named %s", truncate(item.Barrier, 100)))
+		return settled(outcomeError, usagef("this worker has no barrier with the address %s", truncate(item.Barrier, 100)))
 	case c.room() == 0 || c.worker.hasClosed():
 		return settled(outcomeBusy, errFull)
 	}
 	c.running.Add(1)
+	databaseID := c.ids[at]
 	return func() (string, error) {
 		defer c.poller.noteRoom()
 		defer c.running.Add(-1)

@@ -22,7 +22,6 @@ var errFull = &classified{assent.ErrOngoing, "this worker is full or is shutting
 
 // A Barrier answers check-backs. It is a *barrier.Barrier.
 type Barrier interface {
-	Name() string
 	DatabaseID(ctx context.Context) (string, error)
 	CheckBack(ctx context.Context) error
 }

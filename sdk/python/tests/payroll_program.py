@@ -1,4 +1,4 @@
-"""A program that test_upgrade.py runs with rc.5's SDK and with today's, also with new fields."""
+"""A program that test_upgrade.py runs with released SDKs and with today's, also with new fields."""
 
 import sys
 import time
@@ -9,6 +9,7 @@ from decimal import Decimal
 from pydantic import BaseModel
 
 from assent import ActionResult, Client, RefusalError, Signal
+from assent._client import ClientOptions
 from assent.providers import Stripe
 from assent.workflows import Flow, IdempotencyKey, Worker, step, workflow
 
@@ -68,7 +69,9 @@ def declare(service: str, effects: list[object], *, has_new_fields: bool = False
 if __name__ == "__main__":
     node, service, queue, *gids = sys.argv[1:]
     payout, value = declare(service, [])
-    client = Client(node, defaults="1.0", without_receipts=[service])
+    # Without this option, rc.5 follows dtm's rules.
+    rules = {"defaults": "1.0"} if "defaults" in ClientOptions.__annotations__ else {}
+    client = Client(node, without_receipts=[service], **rules)
     with client, Worker(client, queue=queue, workflows=[payout]) as worker:
         for gid in gids:
             handle = client.start_workflow(payout, gid, value, queue=queue)

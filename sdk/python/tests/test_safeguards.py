@@ -62,13 +62,6 @@ def test_a_transaction_requires_receipts_unless_it_opts_out(kind, option):
         assert ("remember_rollback" in rules) == (kind != "msg")
 
 
-def test_the_argument_defaults_selects_nothing():
-    requests = []
-    for options in ({}, {"defaults": "1.0"}):
-        STARTS["saga"](client_of(requests, **options))
-    assert requests[0] == requests[1]
-
-
 def test_the_routes_that_were_used_last_are_known_to_send_receipts():
     routes = ReceiptRoutes()
     for at in range(ROUTES_MAX + 1):
@@ -93,8 +86,6 @@ def test_a_workflow_ends_all_or_nothing(option):
 @pytest.mark.parametrize(
     "options",
     [
-        {"defaults": "1"},
-        {"defaults": 1.0},
         {"without_receipts": "http://mail"},
         {"without_receipts": [""]},
         {"without_receipts": ["http://"]},

@@ -1,4 +1,4 @@
-"""Workflows that rc.5's SDK has begun go on under today's, also after a deploy adds fields."""
+"""Workflows that released SDKs have begun go on under today's, also after a deploy adds fields."""
 
 import os
 import subprocess
@@ -17,16 +17,19 @@ from assent import Client, RolledBackError
 from assent.workflows import ReplayError
 from assent.workflows._fingerprints import Fingerprint, content_of, fingerprint_of
 
-RC5 = "22ed6440"
+RELEASES = {"rc.5": "22ed6440", "rc.6": "8c9851eb9"}
 SDK = Path(__file__).parent.parent
 
 
 @pytest.fixture(scope="module")
 def sources(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("rc5")
-    archive = subprocess.check_output(["git", "archive", RC5, "src"], cwd=SDK)
-    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    return {"rc.5": folder / "src", "today": SDK / "src"}
+    found = {"today": SDK / "src"}
+    for release, commit in RELEASES.items():
+        folder = tmp_path_factory.mktemp(release)
+        archive = subprocess.check_output(["git", "archive", commit, "src"], cwd=SDK)
+        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+        found[release] = folder / "src"
+    return found
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +44,7 @@ def begin(source, node, provider, queue, *gids):
 
 
 @pytest.mark.parametrize("has_new_fields", [False, True])
-@pytest.mark.parametrize("writer", ["rc.5", "today"])
+@pytest.mark.parametrize("writer", [*RELEASES, "today"])
 def test_running_workflows_end(sources, module_node, provider, gid, writer, has_new_fields):
     paid, denied, effects = f"{gid}-paid", f"{gid}-denied", []
     begin(sources[writer], module_node, provider, gid, paid, denied)
@@ -66,9 +69,9 @@ def test_running_workflows_end(sources, module_node, provider, gid, writer, has_
     assert effects == [("refund", 5, {"tax": 7, "loan": 6})]
 
 
-def test_rc5_repeats_a_start_and_replays_today_s_records(sources, module_node, provider, gid):
+def test_rc6_repeats_a_start_and_replays_today_s_records(sources, module_node, provider, gid):
     begin(sources["today"], module_node, provider, gid, gid)
-    begin(sources["rc.5"], module_node, provider, gid, gid)
+    begin(sources["rc.6"], module_node, provider, gid, gid)
 
 
 def fingerprint(value):

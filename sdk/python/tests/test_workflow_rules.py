@@ -13,6 +13,7 @@ from sqlalchemy.orm import Session
 from stage import run, running, service, until
 
 from assent import Client, EffectsRemainError, RefusalError, RolledBackError, UsageError
+from assent._io import run_sync
 from assent.sqlalchemy import Barrier
 from assent.workflows import Flow, IdempotencyKey, Retry, Worker, step, workflow
 
@@ -181,12 +182,13 @@ def test_a_refusal_that_the_barrier_has_stored_is_reported_with_a_receipt(
 
 
 def test_an_answered_check_back_frees_its_slot(module_node, database, gid):
-    barrier = Barrier(database[1], name="bank")
+    barrier = Barrier(database[1])
+    database_id = run_sync(barrier._core.database_id())
     message = {
         "trans_type": "msg",
         "steps": [{"action": "http://127.0.0.1:1/"}],
         "payloads": ["{}"],
-        "query_prepared": f"queue:{gid}?barrier=bank",
+        "query_prepared": f"queue:{gid}?barrier=db:{database_id}",
         "timeout_to_fail": 1,
     }
     # That is more than the worker has slots, even with those for slow check-backs.
@@ -309,11 +311,11 @@ def test_no_step_is_repeated_whichever_checkpoint_is_rejected(
 
 
 class Unmarked(httpx.HTTPTransport):
-    """Shows every workflow as begun without the mark `defaults`, at this cluster version."""
+    """Shows every workflow as begun without the mark `defaults`."""
 
-    def __init__(self, version):
+    def __init__(self):
         super().__init__()
-        self.version, self.events = version, []
+        self.events = []
 
     def handle_request(self, request):
         body, response = json.loads(request.content or "{}"), super().handle_request(request)
@@ -321,29 +323,8 @@ class Unmarked(httpx.HTTPTransport):
             return response
         self.events += body["events"]
         view = json.loads(response.read())
-        if view.get("run", {}).pop("defaults", None):
-            view["run"].pop("cluster_version", None)
-            view["run"] |= {"cluster_version": self.version} if self.version else {}
+        view.get("run", {}).pop("defaults", None)
         return httpx.Response(response.status_code, json=view)
-
-
-@pytest.mark.parametrize("version", [None, 19])
-def test_a_workflow_without_the_mark_waits_for_a_cluster_that_parks_its_calls(
-    module_node, gid, version
-):
-    trace, transport = [], Unmarked(version)
-    pays = payment(trace, pivot=True)
-    with (
-        httpx.Client(transport=transport) as http,
-        Client(module_node.url, cluster_http=http) as client,
-        Worker(client, queue=gid, workflows=[pays]),
-    ):
-        handle = client.start_workflow(pays, gid, None, queue=gid, retry_interval=1)
-        assert "assent upgrade finalize" in until(lambda: handle.status().error)
-        assert (trace, {one["type"] for one in transport.events}) == ([], {"error"})
-        transport.version = 20
-        handle.result(wait=60)
-    assert trace == ["pay"]
 
 
 @workflow("renews")
@@ -353,7 +334,7 @@ async def renews(flow: Flow, month: int) -> None:
 
 
 def test_a_workflow_without_the_mark_continues_all_or_nothing(module_node, gid):
-    transport = Unmarked(20)
+    transport = Unmarked()
     with (
         httpx.Client(transport=transport) as http,
         Client(module_node.url, cluster_http=http) as client,

@@ -3,7 +3,6 @@
 
 import type { Branch } from '../branches/branch.ts';
 import { Attempt } from '../core/attempt.ts';
-import { checkBarrierName } from '../queues/address.ts';
 import { announceCommit } from './commit-channel.ts';
 import { DATABASE_ROW, foundDatabaseId, newDatabaseRow } from './database-id.ts';
 import { parseResult, resultText, rowToUndo, type StoredRow, storedResult } from './results.ts';
@@ -22,14 +21,10 @@ import { runInSequence } from './sequence.ts';
 export interface BarrierOptions {
   /** Default: `dtm_barrier.barrier`, and `barrier` on SQLite. */
   readonly table?: string;
-  /** A worker also answers the check-backs that an earlier release has addressed to this name. */
-  readonly name?: string;
 }
 
 /** A branch barrier: a deduplication table that makes a service's handlers idempotent. */
 export interface Barrier<Connection> {
-  /** The option `name`. */
-  readonly name?: string | undefined;
   /**
    * Runs `business` in a database transaction that also records the call. The barrier skips
    * `business` for a duplicate, for a compensation whose action never took effect, and for an
@@ -112,12 +107,7 @@ async function runHandler<Connection, T>(
 }
 
 export abstract class TransactionalBarrier<Connection> implements Barrier<Connection> {
-  readonly name: string | undefined;
   #hasDatabaseId = false;
-
-  constructor(name?: string) {
-    this.name = checkBarrierName(name);
-  }
 
   abstract queryPrepared(branch: Branch): Promise<void>;
 

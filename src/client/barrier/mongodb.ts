@@ -129,8 +129,8 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
   readonly #collection: MongoCollection;
   #indexed: Promise<void> | undefined;
 
-  constructor(client: MongoConnection<Session>, table: string, name?: string) {
-    super(name);
+  constructor(client: MongoConnection<Session>, table: string) {
+    super();
     const [database = '', collection = 'barrier'] = checkTable(table).split('.');
     this.#client = client;
     this.#collection = client.db(database).collection(collection);
@@ -326,7 +326,7 @@ export class MongoBarrier<Session extends MongoSession> extends TransactionalBar
 
 export function mongoBarrier<Session extends MongoSession>(
   client: MongoConnection<Session>,
-  { table = DEFAULT_TABLE, name }: BarrierOptions = {},
+  { table = DEFAULT_TABLE }: BarrierOptions = {},
 ): MongoBarrier<Session> {
-  return new MongoBarrier(client, table, name);
+  return new MongoBarrier(client, table);
 }

@@ -271,12 +271,11 @@ async function borrowSession<Connection extends MysqlConnection>(
  */
 export function mysqlBarrier<Connection extends MysqlConnection = MysqlConnection>(
   source: MysqlPool<NoInfer<Connection>> | NoInfer<Connection>,
-  { table = DEFAULT_TABLE, name }: BarrierOptions = {},
+  { table = DEFAULT_TABLE }: BarrierOptions = {},
 ): Barrier<Connection> {
   return new SqlBarrier(
     () =>
       'getConnection' in source ? openMysqlSession(source, table) : borrowSession(source, table),
-    name,
     source,
   );
 }

@@ -194,7 +194,7 @@ export class PostgresSession<Connection extends PgConnection> implements SqlSess
  */
 export function postgresBarrier<Connection extends PgConnection = PgConnection>(
   source: PgPool<NoInfer<Connection>> | NoInfer<Connection>,
-  { table = DEFAULT_TABLE, name }: BarrierOptions = {},
+  { table = DEFAULT_TABLE }: BarrierOptions = {},
 ): Barrier<Connection> {
   ignoreErrorEvents(source);
   // A client has `connect` too.
@@ -203,7 +203,6 @@ export function postgresBarrier<Connection extends PgConnection = PgConnection>(
       'processID' in source
         ? borrowSession(source as Connection, table)
         : openPostgresSession(source as PgPool<Connection>, table),
-    name,
     source,
   );
 }

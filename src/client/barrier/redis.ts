@@ -16,8 +16,6 @@
 import type { Branch } from '../branches/branch.ts';
 import { FailureError, messageOf, UsageError } from '../core/errors.ts';
 import { newGid } from '../core/gid.ts';
-import { checkBarrierName } from '../queues/address.ts';
-import type { BarrierOptions } from './barrier.ts';
 import { checkAddressee } from './database-id.ts';
 import { noteIfCompensated } from './late-calls.ts';
 import { isMarker } from './markers.ts';
@@ -62,7 +60,7 @@ export interface RedisClient {
   readonly options?: { readonly keyPrefix?: string | undefined };
 }
 
-export interface RedisBarrierOptions extends Pick<BarrierOptions, 'name'> {
+export interface RedisBarrierOptions {
   /**
    * How long a call stays on record. Default: 7 days. A later repeat or compensation fails, so make
    * it longer than any transaction.
@@ -113,7 +111,6 @@ function slotIn(value: unknown): number | undefined {
 }
 
 export class RedisBarrier {
-  readonly name: string | undefined;
   readonly #redis: RedisClient;
   readonly #expirySeconds: number;
   readonly #allowEviction: boolean;
@@ -133,7 +130,6 @@ export class RedisBarrier {
     if (!/^[1-9]\d{0,14}$/.test(String(expirySeconds))) {
       throw new UsageError(`expirySeconds must be a positive integer, not ${expirySeconds}`);
     }
-    this.name = checkBarrierName(options.name);
     this.#redis = redis;
     this.#expirySeconds = expirySeconds;
     this.#allowEviction = allowEviction;

@@ -64,8 +64,8 @@ export abstract class SqlTableBarrier<Connection> extends TransactionalBarrier<C
   /** The driver's pool, if the adapter can reach it. */
   readonly #pool: (() => unknown) | undefined;
 
-  constructor(name: string | undefined, pool?: () => unknown) {
-    super(name);
+  constructor(pool?: () => unknown) {
+    super();
     this.#pool = pool;
   }
 
@@ -170,8 +170,8 @@ function outboxIn(rows: SqlRows<unknown>): RowTransaction {
 export class SqlBarrier<Connection> extends SqlTableBarrier<Connection> {
   readonly #connect: () => Promise<SqlSession<Connection>>;
 
-  constructor(connect: () => Promise<SqlSession<Connection>>, name?: string, pool?: unknown) {
-    super(name, () => pool);
+  constructor(connect: () => Promise<SqlSession<Connection>>, pool?: unknown) {
+    super(() => pool);
     this.#connect = connect;
   }
 

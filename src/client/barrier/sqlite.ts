@@ -6,7 +6,6 @@ import { types } from 'node:util';
 import type { Branch } from '../branches/branch.ts';
 import { asAttempt } from '../core/attempt.ts';
 import { UsageError } from '../core/errors.ts';
-import { checkBarrierName } from '../queues/address.ts';
 import type { BarrierOptions } from './barrier.ts';
 import { announceCommit } from './commit-channel.ts';
 import { checkAddressee, databaseIdIn } from './database-id.ts';
@@ -63,7 +62,6 @@ export interface SqliteStatement {
 type Work<T> = (why: SkipReason | undefined, rows: BarrierRows) => T;
 
 export class SqliteBarrier<Database extends SqliteDatabase> {
-  readonly name: string | undefined;
   readonly #database: Database;
   readonly #table: string;
   readonly #statements: BarrierStatements;
@@ -72,14 +70,13 @@ export class SqliteBarrier<Database extends SqliteDatabase> {
     read: (row) => this.#read(row),
   };
 
-  constructor(database: Database, table: string, name?: string) {
+  constructor(database: Database, table: string) {
     // Without it, a handler's error would leave its transaction open.
     if (typeof database.inTransaction !== 'boolean') {
       throw new UsageError(
         'sqliteBarrier needs a database of better-sqlite3 or libsql. This one has no inTransaction, like those of node:sqlite',
       );
     }
-    this.name = checkBarrierName(name);
     this.#database = database;
     this.#table = table;
     this.#statements = barrierStatements('sqlite', table);
@@ -300,7 +297,7 @@ function checkSynchronous<T>(value: T): T {
 
 export function sqliteBarrier<Database extends SqliteDatabase>(
   database: Database,
-  { table = defaultTable('sqlite'), name }: BarrierOptions = {},
+  { table = defaultTable('sqlite') }: BarrierOptions = {},
 ): SqliteBarrier<Database> {
-  return new SqliteBarrier(database, table, name);
+  return new SqliteBarrier(database, table);
 }

@@ -61,15 +61,13 @@ export function branchHandler(
   execute: (branch: Branch, payload: unknown) => unknown,
 ): BranchHandler;
 export function branchHandler(...given: readonly unknown[]): BranchHandler {
-  const [schema, handler, options] = typeof given[1] === 'function' ? given : [typed(), ...given];
+  const [schema, handler] = typeof given[1] === 'function' ? given : [typed(), ...given];
   // ArkType's schemas are functions too.
   if (!isSchema(schema) || typeof handler !== 'function' || isSchema(handler)) {
     throw new UsageError(
       'branchHandler takes a Standard Schema, which is optional, and a function',
     );
   }
-  if (options !== undefined)
-    throw new UsageError('branchHandler takes no options. To test a handler, use checkHandler');
   const execute = handler as (branch: Branch, payload: unknown) => unknown;
   return {
     async serve(query, payload, onError) {

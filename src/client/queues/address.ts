@@ -1,4 +1,4 @@
-// The names of queues and barriers, and how they stand in place of a URL. Pure.
+// The names of queues and the ids of databases, and how they stand in place of a URL. Pure.
 //
 // Source: docs/workflow-protocol.md, "Queues".
 
@@ -13,11 +13,6 @@ export function queueAddress(queue: unknown): string {
   if (typeof queue === 'string' && NAME.test(queue) && !/^\d+$/.test(queue))
     return `queue:${queue}`;
   throw invalidOption('queue', `a name of ${NAME_RULE}, and not of digits only`, queue);
-}
-
-export function checkBarrierName(name: unknown): string | undefined {
-  if (name === undefined || (typeof name === 'string' && NAME.test(name))) return name;
-  throw invalidOption("a barrier's name", NAME_RULE, name);
 }
 
 /** What a worker polls for, to get the check-backs of this database. */

@@ -2,14 +2,14 @@
 //
 // Invariant
 //   WP4. Only the database with the check-back's id answers it, and only its barrier's refusal is
-//        "not committed", which is final. An earlier release has addressed a barrier by its name.
+//        "not committed", which is final.
 
 import { MSG_BRANCH, MSG_OP } from '../barrier/rules.ts';
 import { type Branch, branchFromQuery } from '../branches/branch.ts';
 import type { Context } from '../context.ts';
 import { invalidOption } from '../core/arguments.ts';
 import { messageOf, OngoingError, refusalIn, UsageError } from '../core/errors.ts';
-import { addressOfDatabase, checkBarrierName } from './address.ts';
+import { addressOfDatabase } from './address.ts';
 import type { Consumer } from './poller.ts';
 import type { Reply, WorkItem } from './wire.ts';
 
@@ -24,7 +24,6 @@ const REREAD_MS = 60_000;
 
 /** A barrier of any kind. */
 export interface CheckBackBarrier {
-  readonly name?: string | undefined;
   databaseId(): string | Promise<string>;
   queryPrepared(branch: Branch): void | Promise<void>;
 }
@@ -32,9 +31,6 @@ export interface CheckBackBarrier {
 export function checkBarriers(barriers: unknown): readonly CheckBackBarrier[] {
   if (!Array.isArray(barriers) || barriers.length > BARRIERS_MAX || !barriers.every(isBarrier))
     throw new UsageError(`barriers must be a list of at most ${BARRIERS_MAX} barriers`);
-  const names = barriers.flatMap(({ name }) => checkBarrierName(name) ?? []);
-  const twice = names.find((name, at) => names.indexOf(name) < at);
-  if (twice !== undefined) throw new UsageError(`two barriers are named ${twice}`);
   return barriers;
 }
 
@@ -57,10 +53,7 @@ export class CheckBacks implements Consumer {
   }
 
   get names(): readonly string[] {
-    return [
-      ...[...this.#ids.values()].map(addressOfDatabase),
-      ...this.#barriers.flatMap(({ name }) => name ?? []),
-    ];
+    return [...this.#ids.values()].map(addressOfDatabase);
   }
 
   /** A database that is down does not keep the others' check-backs from being answered. */
@@ -90,14 +83,12 @@ export class CheckBacks implements Consumer {
     return CONCURRENCY - this.#runningCount;
   }
 
-  async serve({ gid, barrier: name = '', barrier_age: age = 0 }: WorkItem): Promise<Reply> {
-    const barrier = this.#barriers.find(
-      (one) => one.name === name || addressOfDatabase(this.#ids.get(one) ?? '') === name,
-    );
-    if (barrier === undefined) throw invalidOption('a check-back', 'for a known barrier', name);
+  async serve({ gid, barrier: address, barrier_age: age = 0 }: WorkItem): Promise<Reply> {
+    const found = [...this.#ids].find(([, id]) => addressOfDatabase(id) === address);
+    if (found === undefined) throw invalidOption('a check-back', 'for a known database', address);
+    const [barrier, databaseId] = found;
     if (this.room() <= 0) throw new OngoingError('this worker is full');
     const query = { gid, trans_type: 'msg', branch_id: MSG_BRANCH, op: MSG_OP };
-    const databaseId = barrier.name === name ? '' : this.#ids.get(barrier);
     const branch = branchFromQuery({ ...query, barrier_age: String(age), barrier_db: databaseId });
     this.#runningCount += 1;
     try {

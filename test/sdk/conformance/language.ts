@@ -242,8 +242,8 @@ export interface Deployment {
   /** The worker has a callback, a queue or both. */
   readonly callback?: string;
   readonly queue?: string;
-  /** The name of the app's barrier. A worker with a queue registers that barrier. */
-  readonly barrier?: string;
+  /** A worker with a queue registers the app's barrier. */
+  readonly answersCheckBacks?: boolean;
   /** The worker's limit of concurrent runs. */
   readonly runsMax?: number;
   readonly workflows: readonly Definition[];

@@ -9,7 +9,6 @@ import {
   createRouter,
   createWorkflow,
   FailureError,
-  ormBarrier,
   type Workflow,
 } from '../../../src/client/index.ts';
 import { type MemoryCluster, startMemoryCluster } from '../../../src/testing/cluster.ts';
@@ -431,7 +430,7 @@ it('accepts only prefixes that name one service', () => {
 });
 
 it.each([
-  [{ defaults: '2.0' }, "defaults must be '1.0'"],
+  [{ defaults: '1.0' }, 'unknown field "defaults"'],
   [{ requireIds: false }, 'unknown field "requireIds"'],
   [{ withoutReceipts: 'http://mail' }, 'withoutReceipts must be a list'],
   [{ withoutReceipts: [''] }, 'withoutReceipts must be a list'],
@@ -439,11 +438,6 @@ it.each([
   expect(() => createClient({ endpoints: ['http://127.0.0.1:1'], ...(options as object) })).toThrow(
     message,
   );
-});
-
-it("accepts defaults: '1.0', which selects nothing", async () => {
-  const world = await World.start({ defaults: '1.0' });
-  expect(await WITH_OPTION["a saga's action needs a receipt"]?.(world, undefined)).toBe(true);
 });
 
 const run = () => Promise.resolve();
@@ -455,8 +449,6 @@ it.each<[string, () => unknown]>([
     'unknown field "strictPatches"',
     () => createWorkflow({ name: 'w', run, strictPatches: false } as never),
   ],
-  ['takes no options', () => branchHandler(run as never, { idempotent: true } as never)],
-  ['hasLazyQueries', () => ormBarrier({ dialect: 'mysql', hasLazyQueries: true } as never)],
 ])('a form that does not exist gets the error %s', (message, create) => {
   expect(create).toThrow(message);
 });

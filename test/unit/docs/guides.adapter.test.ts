@@ -56,7 +56,7 @@ function mount(url: string, route: assent.Routes[string]): void {
 
 /** A barrier whose connection looks like pg's, for which the page is written. */
 function recordingBarrier() {
-  const mongo = assent.mongoBarrier(new MemoryMongo(), { name: 'shop-db' });
+  const mongo = assent.mongoBarrier(new MemoryMongo());
   const inserted: unknown[] = [];
   const query = (_sql: string, values: unknown[]) => inserted.push(...values);
   const barrier = {

@@ -4,7 +4,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { manualBlocks, placeOf } from '../../support/manual.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
 
 const PAGES = ['docs', 'sdk/go/docs']
@@ -57,12 +56,3 @@ it.each(['README.md', 'README.zh-CN.md', ...GUIDES])(
     expect(read(page).replace(/\s+/g, ' ')).not.toContain('cluster version');
   },
 );
-
-it('no block shows the argument defaults, which selects nothing', () => {
-  const argument = /defaults["']?\s*[:=]\s*["']?1\.0|Defaults1_0|Defaults\.V1_0/;
-  expect("createClient({ defaults: '1.0' })").toMatch(argument);
-  const shown = manualBlocks().filter(
-    ({ page, text }) => page !== 'docs/workflow-protocol.md' && argument.test(text),
-  );
-  expect(shown.map(placeOf)).toEqual([]);
-});

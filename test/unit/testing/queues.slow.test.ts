@@ -92,7 +92,7 @@ it('closes a worker before or after its cluster', async () => {
 function shop(cluster: TestCluster, isIdempotent: boolean) {
   const database = new Database(':memory:');
   database.exec(`${barrierSchema('sqlite').join(';')}; CREATE TABLE orders (id)`);
-  const barrier = sqliteBarrier(database, { name: 'shop-db' });
+  const barrier = sqliteBarrier(database);
   const parcels: string[] = [];
   const ship = (): void => {
     if (!isIdempotent || parcels.length === 0) parcels.push('book');
@@ -159,7 +159,7 @@ it('rolls back the open transaction of a start that crashes, and renews its hand
     depth: 1,
     allow: ({ kind }) => kind === 'program-crash',
     setup({ client }) {
-      const barrier = mongoBarrier(new MemoryMongo(), { name: 'db' });
+      const barrier = mongoBarrier(new MemoryMongo());
       const calls = vi.spyOn(barrier, 'call');
       const worker = client.worker({ queue: 'shop', workflows: [approval], barriers: [barrier] });
       return { barrier, calls, worker };

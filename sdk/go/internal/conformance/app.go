@@ -41,11 +41,11 @@ func newApp(d deployment) (a *app, err error) {
 	if a.client, err = durable.NewClient(options); err != nil {
 		return nil, err
 	}
-	if err := a.openDatabase(d.Database, barrier.WithName(d.Barrier)); err != nil {
+	if err := a.openDatabase(d.Database); err != nil {
 		return nil, err
 	}
 	workerOptions := durable.WorkerOptions{Queue: d.Queue, Callback: d.Callback, Workflows: a.program.all, RunsMax: d.RunsMax, Verifier: durable.Unsigned{}, SkipProbe: true}
-	if d.Queue != "" && d.Barrier != "" {
+	if d.Queue != "" && d.AnswersCheckBacks {
 		workerOptions.Barriers = []durable.Barrier{a.barrier}
 	}
 	if a.worker, err = durable.NewWorker(a.client, workerOptions); err != nil {
@@ -70,7 +70,7 @@ func newApp(d deployment) (a *app, err error) {
 }
 
 // openDatabase connects at the first use.
-func (a *app) openDatabase(address string, options ...barrier.Option) error {
+func (a *app) openDatabase(address string) error {
 	u, err := url.Parse(address)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (a *app) openDatabase(address string, options ...barrier.Option) error {
 		return err
 	}
 	a.db.SetMaxOpenConns(50)
-	a.barrier, a.noteEffect = newBarrier(a.db, options...), "INSERT INTO effect (gid, op) VALUES ("+values+")"
+	a.barrier, a.noteEffect = newBarrier(a.db), "INSERT INTO effect (gid, op) VALUES ("+values+")"
 	return nil
 }
 

@@ -108,7 +108,8 @@ func (r *refusal) UnmarshalJSON(data []byte) error {
 type deployment struct {
 	Endpoints                                       []string
 	Callback, HandlerURL, Database, SigningKeysFile string
-	Queue, Barrier                                  string
+	Queue                                           string
+	AnswersCheckBacks                               bool
 	RunsMax                                         int
 	WithoutReceipts                                 []string
 	Workflows                                       []definition

@@ -12,20 +12,15 @@ const queueScheme = "queue:"
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][\w.:@-]{0,99}$`)
 
-// CheckName validates the name of a barrier or a queue.
-func CheckName(name string) error {
+// CheckQueueName also rejects a number, because the queue's address would look like a host and a port.
+func CheckQueueName(name string) error {
 	if !validName.MatchString(name) {
 		return fmt.Errorf("must be a letter or a digit, and then at most 99 letters, digits and _ . : @ -, got %q", name)
 	}
-	return nil
-}
-
-// CheckQueueName also rejects a number, because the queue's address would look like a host and a port.
-func CheckQueueName(name string) error {
-	if name != "" && strings.Trim(name, "0123456789") == "" {
+	if strings.Trim(name, "0123456789") == "" {
 		return fmt.Errorf("must not be digits only, got %q", name)
 	}
-	return CheckName(name)
+	return nil
 }
 
 // QueueAddress replaces a workflow's callback URL.

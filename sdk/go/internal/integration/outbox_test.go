@@ -267,20 +267,20 @@ func TestAStartOnCommitFindsTheGIDByPosition(t *testing.T) {
 
 func TestCheckBackThroughAQueue(t *testing.T) {
 	node, b := assenttest.Start(t), pgxBank(t)
-	s, named := newTill(t, node, b), b.with(barrier.WithName("till"))
+	s := newTill(t, node, b)
 
 	// The sender's submits and aborts are lost, as if it had died.
 	dying := node.NewClient(assent.Options{HTTPClient: &http.Client{Transport: onlyPrepares{}}})
-	s.Outbox = named.QueueOutbox(dying, "shop")
+	s.Outbox = b.QueueOutbox(dying, "shop")
 	is(t, errorOf(s.send(t, core.WithProbe(t.Context(), commitProbe(func(func() error) error { return io.EOF })), 3, nil)), io.EOF)
 	is(t, errorOf(s.send(t, t.Context(), 5, nil)), nil)
 	// Another database would answer that nothing has committed.
-	other := sqlBank(t, "mysql", "mysql").with(barrier.WithName("other"))
+	other := sqlBank(t, "mysql", "mysql").Barrier
 	assenttest.NewWorker(t, node.NewClient(assent.Options{}), durable.WorkerOptions{Queue: "shop", Barriers: []durable.Barrier{other}})
 	s.expect(t, 5, 0)
 
 	paid := durable.Define("paid", func(_ *durable.Flow, cents int) (int, error) { return cents, nil })
-	worker := assenttest.NewWorker(t, dying, durable.WorkerOptions{Queue: "shop", Workflows: []durable.Definition{paid}, Barriers: []durable.Barrier{named}})
+	worker := assenttest.NewWorker(t, dying, durable.WorkerOptions{Queue: "shop", Workflows: []durable.Definition{paid}, Barriers: []durable.Barrier{b.Barrier}})
 	handle := must(durable.StartOnCommit(t.Context(), s.Outbox, paid, worker, t.Name()+"-start", func(pgx.Tx) (int, error) { return 7, nil }))
 	s.expect(t, 5, 5)
 	equal(t, must(handle.Result(t.Context())), 7)

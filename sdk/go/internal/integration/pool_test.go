@@ -40,10 +40,6 @@ func TestACallAfterADroppedRefusal(t *testing.T) {
 	is(t, err, assent.ErrFailure)
 	equal(t, assent.IsFailure(err), true)
 	equal(t, bank.balance(t.Name()), 0)
-
-	_, second = both(deliveryOf(t, "defaults-named", "action"), bank.with(barrier.WithDefaults(assent.Defaults1_0)))
-	is(t, second, assent.ErrUsage)
-	is(t, bank.with(barrier.WithDefaults("2.0")).Call(delivery(t, "action"), refuse), assent.ErrUsage)
 }
 
 func TestANestedCallTakesTheFreeConnection(t *testing.T) {

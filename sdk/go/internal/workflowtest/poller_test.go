@@ -150,8 +150,6 @@ func TestShutdownGivesBackWhatTheOpenPollReturns(t *testing.T) {
 // A heldBarrier returns what the test sends.
 type heldBarrier chan error
 
-func (heldBarrier) Name() string { return "db" }
-
 func (heldBarrier) DatabaseID(context.Context) (string, error) { return "id", nil }
 
 func (b heldBarrier) CheckBack(ctx context.Context) error {
@@ -163,26 +161,24 @@ func (b heldBarrier) CheckBack(ctx context.Context) error {
 	}
 }
 
-// A namedBarrier has committed only the message whose gid is its name.
-type namedBarrier string
+// A barrierOf has committed only the message with this gid.
+type barrierOf string
 
-func (b namedBarrier) Name() string { return string(b) }
+func (b barrierOf) DatabaseID(context.Context) (string, error) { return "id-" + string(b), nil }
 
-func (b namedBarrier) DatabaseID(context.Context) (string, error) { return "id-" + string(b), nil }
-
-func (b namedBarrier) CheckBack(ctx context.Context) error {
+func (b barrierOf) CheckBack(ctx context.Context) error {
 	if branch, _ := core.BranchFrom(ctx); branch.GID != string(b) {
 		return assent.Fail("no")
 	}
 	return nil
 }
 
-func TestCheckBacksGoToTheBarrierThatTheyName(t *testing.T) {
+func TestCheckBacksGoToTheDatabaseThatTheyName(t *testing.T) {
 	q := newScriptedQueue(t)
-	q.start(durable.WorkerOptions{Barriers: []durable.Barrier{namedBarrier("orders"), namedBarrier("users")}})
+	q.start(durable.WorkerOptions{Barriers: []durable.Barrier{barrierOf("orders"), barrierOf("users")}})
 	receive(t, q.polls).reply <- "{}"
-	receive(t, q.polls).reply <- `{"work":[{"gid":"orders","barrier":"orders"},{"gid":"users","barrier":"db:id-users"}]}`
-	q.expectAnswers(map[string]string{"orders": "committed", "users": "committed"})
+	receive(t, q.polls).reply <- `{"work":[{"gid":"orders","barrier":"db:id-orders"},{"gid":"by-name","barrier":"orders"},{"gid":"users","barrier":"db:id-users"}]}`
+	q.expectAnswers(map[string]string{"orders": "committed", "by-name": "error", "users": "committed"})
 }
 
 func TestOnlyABarriersRefusalMeansNotCommitted(t *testing.T) {
@@ -192,10 +188,10 @@ func TestOnlyABarriersRefusalMeansNotCommitted(t *testing.T) {
 	for outcome, result := range map[string]error{
 		"committed": nil, "not_committed": assent.Fail("no"), "busy": assent.ErrOngoing, "error": errors.Join(assent.Fail("no"), errors.New("lost")),
 	} {
-		receive(t, q.polls).reply <- `{"work":[{"id":"1","gid":"m","barrier":"db"},{"id":"2","gid":"foreign","barrier":"other"}]}`
+		receive(t, q.polls).reply <- `{"work":[{"id":"1","gid":"m","barrier":"db:id"},{"id":"2","gid":"foreign","barrier":"other"}]}`
 		b <- result
 		q.expectAnswers(map[string]string{"m": outcome, "foreign": "error"})
 	}
-	receive(t, q.polls).reply <- `{"work":[{"gid":"a","barrier":"db"},{"gid":"b","barrier":"db"},{"gid":"c","barrier":"db"}]}`
+	receive(t, q.polls).reply <- `{"work":[{"gid":"a","barrier":"db:id"},{"gid":"b","barrier":"db:id"},{"gid":"c","barrier":"db:id"}]}`
 	q.expectAnswers(map[string]string{"c": "busy"})
 }

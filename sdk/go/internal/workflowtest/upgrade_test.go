@@ -31,9 +31,10 @@ func TestWorkflowsOfEarlierReleasesFinish(t *testing.T) {
 	v0204 := buildShop(t, checkOut(t, "a79716fb"), "released.go")
 	rc2 := buildShop(t, checkOut(t, "cfa8fa1d"), "released.go", "durable.go", "unproven.go")
 	rc5 := buildShop(t, checkOut(t, "22ed6440"), "released.go", "durable.go", "unproven.go")
+	rc6 := buildShop(t, checkOut(t, "8c9851eb9"), "ported.go", "durable.go")
 	for _, c := range []struct{ release, binary, workflow string }{
 		{"0.20.4", v0204, "order"}, {"1.0.0-rc.2", rc2, "order"}, {"1.0.0-rc.2", rc2, "durableOrder"},
-		{"1.0.0-rc.5", rc5, "order"}, {"1.0.0-rc.5", rc5, "durableOrder"},
+		{"1.0.0-rc.5", rc5, "order"}, {"1.0.0-rc.5", rc5, "durableOrder"}, {"1.0.0-rc.6", rc6, "durableOrder"},
 	} {
 		for end, isApproved := range map[string]bool{"success": true, "rollback": false} {
 			t.Run(c.release+"/"+c.workflow+"/"+end, func(t *testing.T) {
@@ -84,6 +85,7 @@ func checkOut(t *testing.T, commit string) string {
 	unpack := exec.Command("tar", "-x", "-C", sdk)
 	unpack.Stdin = bytes.NewReader(outputOf(t, exec.Command("git", "-C", "../..", "archive", commit)))
 	outputOf(t, unpack)
+	must(t, os.RemoveAll(filepath.Join(sdk, shopFolder)))
 	must(t, os.CopyFS(filepath.Join(sdk, shopFolder), os.DirFS("testdata/shop")))
 	return sdk
 }

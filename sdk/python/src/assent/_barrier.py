@@ -16,7 +16,7 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontext
 from enum import Enum, auto
 from typing import Generic, Protocol, TypeVar, cast
 
-from . import _checks, _json
+from . import _json
 from ._attempt import Attempt, Purpose, setting
 from ._branch import MESSAGE, ORIGINS, Branch
 from ._errors import BarrierError, RefusalError, UsageError
@@ -246,9 +246,7 @@ class Core(Generic[S]):
 
 
 class BaseBarrier(Generic[S]):
-    def __init__(self, database: Database[S], table: str, name: str | None) -> None:
-        self.name = "" if name is None else _checks.barrier_name(name)
-        """A worker also answers the check-backs that an earlier release has addressed to it."""
+    def __init__(self, database: Database[S], table: str) -> None:
         self._core = Core(database, check_name(table))
 
 

@@ -41,14 +41,6 @@ def workers(queue: str | None, callback: str | None) -> str:
     return f"queue:{queue}"
 
 
-def barrier_name(name: str) -> str:
-    require(
-        re.fullmatch(r"[A-Za-z0-9][\w.:@-]{0,99}", name, re.ASCII),
-        "a barrier's name is a letter or a digit, then at most 99 letters, digits and _ . : @ -",
-    )
-    return name
-
-
 def check_back(url: str | None, queue: str | None) -> str:
     """Return where the cluster asks whether a local transaction has committed."""
     if url is not None:

@@ -20,14 +20,7 @@ from ._http_clients import AsyncHttpClients, HttpClients
 from ._io import AsyncIo, BlockingIo, Io, SyncContext, run_sync
 from ._keys import Keys, Reloading
 from ._listing import WorkflowSummary
-from ._options import (
-    Defaults,
-    MessageOptions,
-    SagaOptions,
-    TccOptions,
-    WorkflowOptions,
-    check_defaults,
-)
+from ._options import MessageOptions, SagaOptions, TccOptions, WorkflowOptions
 from ._prune import PruneOptions, PruneResult, prune
 from ._receipts import ReceiptRule
 from ._records import State, Transaction
@@ -56,8 +49,6 @@ class ClientOptions(TypedDict, total=False):
     """Bounds a request to the cluster, with its retries. Default: 30 s."""
     try_timeout: Duration
     """Bounds a TCC try. Default: 10 s."""
-    defaults: Defaults
-    """It selects nothing."""
 
 
 class _BaseClient:
@@ -73,7 +64,6 @@ class _BaseClient:
     ) -> None:
         if unknown := options.keys() - ClientOptions.__annotations__.keys():
             raise TypeError(f"a client has no option {min(unknown)!r}")
-        check_defaults(options.get("defaults"))
         urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
         _checks.require(urls, "a client needs the URL of a node")
         self._cluster = Cluster(

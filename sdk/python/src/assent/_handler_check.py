@@ -25,7 +25,6 @@ from ._handler import Handler
 from ._http import Check, Incoming, Response
 from ._io import Deadline, run_sync
 from ._lost_updates import CommitGate
-from ._options import Defaults, check_defaults
 
 Target = Callable[..., object] | str
 """A handler, or with `app` its path."""
@@ -43,8 +42,6 @@ class CheckOptions(TypedDict, total=False):
     """Restores the data before each scenario."""
     state: Required[Callable[[], object]]
     """Reads what must change only once, such as balances. It waits for the handler's jobs."""
-    defaults: Defaults
-    """It selects nothing."""
     lost_updates: bool
     """True by default. That check runs two calls at once, so each needs its own connection."""
     compensation: Target
@@ -88,7 +85,6 @@ async def check_async_handler(
         raise TypeError("the check needs barrier, which may be None, or app")
     if options.get("restores") and "undo" not in given:
         raise TypeError("restores needs a compensation")
-    check_defaults(options.get("defaults"))
     state_after = partial(_state_after, given, payload, options)
 
     with warnings.catch_warnings(record=True) as caught:

@@ -10,8 +10,6 @@ from ._checks import Duration, require
 from ._json import Object
 from ._receipts import ReceiptRule
 
-Defaults = Literal["1.0"] | None
-
 MARK = "1.0"
 """On the wire, it tells the cluster that the sender is no client of dtm."""
 _OPTIONS_HEADER = "Assent-Options"
@@ -69,10 +67,6 @@ class MessageOptions(_Keyed, TccOptions, total=False):
     concurrent: bool
     delay: Duration
     deliver_at: datetime
-
-
-def check_defaults(given: object) -> None:
-    require(given in (None, MARK), f"defaults must be {MARK!r}, not {given!r}")
 
 
 def body_of(

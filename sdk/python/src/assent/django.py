@@ -29,10 +29,8 @@ View = Callable[..., HttpResponse]
 class Barrier(SyncBaseBarrier[None]):
     """Runs in an `atomic` block of the database `using`, which models join as usual."""
 
-    def __init__(
-        self, using: str = DEFAULT_DB_ALIAS, *, table: str = DEFAULT_NAME, name: str | None = None
-    ) -> None:
-        super().__init__(_Database(using), table, name)
+    def __init__(self, using: str = DEFAULT_DB_ALIAS, *, table: str = DEFAULT_NAME) -> None:
+        super().__init__(_Database(using), table)
 
 
 class Handlers(Views[HttpResponse]):

@@ -51,15 +51,9 @@ _WRITE = update(table("barrier"))
 class Barrier(SyncBaseBarrier[Session]):
     """For `def` handlers. With a `sessionmaker`, sessions have its class, events and options."""
 
-    def __init__(
-        self,
-        source: Engine | sessionmaker[Any],
-        *,
-        table: str = DEFAULT_NAME,
-        name: str | None = None,
-    ) -> None:
+    def __init__(self, source: Engine | sessionmaker[Any], *, table: str = DEFAULT_NAME) -> None:
         maker = source if isinstance(source, sessionmaker) else sessionmaker(source)
-        super().__init__(_Database(maker, Engine, Session), table, name)
+        super().__init__(_Database(maker, Engine, Session), table)
         self._maker = maker
 
     def session(self) -> Iterator[Session]:
@@ -72,15 +66,11 @@ class AsyncBarrier(AsyncBaseBarrier[AsyncSession]):
     """For `async def` handlers."""
 
     def __init__(
-        self,
-        source: AsyncEngine | async_sessionmaker[Any],
-        *,
-        table: str = DEFAULT_NAME,
-        name: str | None = None,
+        self, source: AsyncEngine | async_sessionmaker[Any], *, table: str = DEFAULT_NAME
     ) -> None:
         if not isinstance(source, async_sessionmaker):
             source = async_sessionmaker(source, expire_on_commit=False)
-        super().__init__(_AsyncDatabase(source, AsyncEngine, AsyncSession), table, name)
+        super().__init__(_AsyncDatabase(source, AsyncEngine, AsyncSession), table)
         self._maker = source
 
     async def session(self) -> AsyncIterator[AsyncSession]:

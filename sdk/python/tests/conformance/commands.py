@@ -126,7 +126,7 @@ class Commands:
         )
 
     async def start_worker(self):
-        barriers = [self.barrier] if "barrier" in self.deployment else []
+        barriers = [self.barrier] if self.deployment.get("answersCheckBacks") else []
         if "callback" not in self.deployment and self.queue and (self.workflows or barriers):
             await self.running.enter_async_context(self.worker_of(self.workflows, barriers))
 

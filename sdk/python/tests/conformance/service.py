@@ -30,14 +30,13 @@ EFFECT = text("INSERT INTO effect (gid, op) VALUES (:gid, :op)")
 
 
 @cache
-def barrier_at(url, name):
+def barrier_at(url):
     if url.startswith("mysql"):
         return Barrier(
-            create_engine(make_url(url).set(drivername="mysql+pymysql"), max_overflow=50), name=name
+            create_engine(make_url(url).set(drivername="mysql+pymysql"), max_overflow=50)
         )
     return AsyncBarrier(
-        create_async_engine(make_url(url).set(drivername="postgresql+asyncpg"), max_overflow=50),
-        name=name,
+        create_async_engine(make_url(url).set(drivername="postgresql+asyncpg"), max_overflow=50)
     )
 
 
@@ -57,9 +56,7 @@ class App:
 
     def __init__(self, name, given):
         self.handler_url = given["handlerUrl"]
-        barrier = (
-            barrier_at(given["database"], given.get("barrier")) if "database" in given else None
-        )
+        barrier = barrier_at(given["database"]) if "database" in given else None
         self.commands = Commands(given, barrier, self.business, self.blocking_business)
         verifier = verifier_of(given["signature"]) if "signature" in given else UNVERIFIED
         self.router = BranchRouter(prefix=f"/apps/{name}", verifier=verifier, barrier=barrier)

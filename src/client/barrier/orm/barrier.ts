@@ -19,10 +19,10 @@ export class OrmBarrier<Handle> extends SqlTableBarrier<Handle> {
 
   constructor(
     adapter: OrmAdapter<Handle>,
-    { table = DEFAULT_TABLE, name }: OrmBarrierOptions,
+    { table = DEFAULT_TABLE }: OrmBarrierOptions,
     pool?: () => unknown,
   ) {
-    super(name, pool);
+    super(pool);
     this.#adapter = adapter;
     this.#table = checkTable(table);
   }
@@ -78,8 +78,6 @@ export function ormBarrier<Handle>(
   adapter: OrmAdapter<Handle>,
   options: BarrierOptions = {},
 ): Barrier<Handle> {
-  if ('hasLazyQueries' in adapter)
-    throw new UsageError('an adapter has no option hasLazyQueries. Remove it');
   if (!['postgres', 'mysql'].includes(adapter.dialect)) {
     throw new UsageError(`an adapter's dialect is postgres or mysql, got ${adapter.dialect}`);
   }

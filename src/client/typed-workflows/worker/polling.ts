@@ -40,9 +40,7 @@ export class Polling {
 
   /** Otherwise nobody might answer the check-back after a crash. */
   checkRegistered(barrier: CheckBackBarrier): void {
-    const name = (barrier as Partial<CheckBackBarrier> | undefined)?.name;
-    if (this.#barriers.some((one) => one === barrier || (name !== undefined && one.name === name)))
-      return;
+    if (this.#barriers.includes(barrier)) return;
     throw new UsageError(
       'this barrier is not among the barriers of this worker. Add it to the option barriers of client.worker()',
     );

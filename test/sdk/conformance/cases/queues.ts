@@ -3,7 +3,7 @@
 import { expect } from 'vitest';
 import type { Definition } from '../language.ts';
 import type { App, Settings } from '../lib/app.ts';
-import { post, RESET, type Request } from '../lib/http.ts';
+import { exchange, post, RESET, type Request } from '../lib/http.ts';
 import { gate, json, NEVER } from '../lib/participants.ts';
 import {
   type Case,
@@ -83,7 +83,7 @@ async function sender(s: Stage, workflows: readonly Definition[], settings: Part
     return LOSES_SUBMITS(request, forward);
   });
   s.services.on('handler', echo);
-  const all = { database, barrier: 'shop-db', endpoints: [endpoint], ...settings };
+  const all = { database, answersCheckBacks: true, endpoints: [endpoint], ...settings };
   return { app: await s.app(workflows, all), prepared, database };
 }
 
@@ -328,7 +328,7 @@ export const QUEUES: Cases = {
   async 'a check-back waits for a worker with its barrier, and no other barrier answers it'(s) {
     await s.hurries();
     const { app, prepared, database } = await sender(s, [], {});
-    const stranger = { database: (await s.world.database('mysql')).url, barrier: 'shop-db' };
+    const stranger = { database: (await s.world.database('mysql')).url, answersCheckBacks: true };
     const wrong = await worker(s, [], stranger);
     const given = { queue: s.gid, argument: { row: 1 } };
     await app.do('sendOnCommit', { ...given, id: s.gid, action: s.services.url('mail') });
@@ -344,7 +344,7 @@ export const QUEUES: Cases = {
     expect(await s.end(other.prepared[0])).toBe('succeed');
     for (const gid of prepared)
       expect(await s.node.query(gid)).toMatchObject({ status: 'prepared' });
-    await worker(s, [], { database, barrier: 'shop-db' });
+    await worker(s, [], { database, answersCheckBacks: true });
     expect(await Promise.all(prepared.map((gid) => s.end(gid)))).toEqual(['succeed', 'succeed']);
     expect(await s.end(`${s.gid}-saga`)).toBe('succeed');
     expect(new Set(wrong.delivered)).toEqual(new Set(other.prepared));
@@ -353,7 +353,7 @@ export const QUEUES: Cases = {
   async 'a full worker answers the check-back of a sender that has died before its commit'(s) {
     await s.hurries();
     const database = await s.world.database();
-    const settings = { database: database.url, barrier: 'shop-db' };
+    const settings = { database: database.url, answersCheckBacks: true };
     const { held, open } = gate();
     s.defer(open);
     s.services.on('busy', held);
@@ -375,16 +375,35 @@ export const QUEUES: Cases = {
     expect([await database.effects(s.gid), s.services.to('mail')]).toEqual([[], []]);
   },
 
-  async 'a barrier needs no name, and is also asked by the name that rc.5 has addressed'(s) {
+  async 'a check-back for the name of a barrier waits until an operator gives it a database id'(s) {
     await s.hurries();
-    const { app, prepared, database } = await sender(s, [], { barrier: undefined });
+    const [right, other] = [await s.world.database(), await s.world.database('mysql')];
+    const [committed, abandoned] = [`${s.gid}-committed`, `${s.gid}-abandoned`];
     const action = s.services.url('mail');
-    await app.do('sendOnCommit', { id: s.gid, action, queue: s.gid, argument: 1 });
-    const old = { gid: `${s.gid}-old`, trans_type: 'msg', steps: [{ action }], payloads: ['{}'] };
-    const address = `queue:${s.gid}?barrier=shop-db`;
-    await post(s.node.origin, '/api/dtmsvr/prepare', { ...old, query_prepared: address });
-    await (await s.world.database()).commitMessage(old.gid);
-    await worker(s, [], { database, barrier: 'shop-db' });
-    expect([await s.end(prepared[0]), await s.end(old.gid)]).toEqual(['succeed', 'succeed']);
+    for (const gid of [committed, abandoned]) {
+      await post(s.node.origin, '/api/dtmsvr/prepare', {
+        gid,
+        trans_type: 'msg',
+        steps: [{ action }],
+        payloads: [JSON.stringify(gid)],
+        query_prepared: `queue:${s.gid}?barrier=shop-db`,
+      });
+    }
+    await right.commitMessage(committed);
+    const wrong = await worker(s, [], { database: other.url, answersCheckBacks: true });
+    await worker(s, [], { database: right.url, answersCheckBacks: true });
+    await s.until(async () => {
+      const { body } = await exchange(s.node.origin, { method: 'GET', target: '/v1/problems' });
+      return body.includes(`The queue ${s.gid} has 2 check-backs`) || undefined;
+    });
+    const url = `queue:${s.gid}?barrier=db:${await right.id()}`;
+    for (const gid of [committed, abandoned]) {
+      expect(await s.node.query(gid)).toMatchObject({ status: 'prepared' });
+      const edit = { branchId: '00', op: 'msg', url, reason: 'conformance' };
+      const { status } = await post(s.node.origin, `/v1/transactions/${gid}/edit-branch`, edit);
+      expect(status).toBe(200);
+    }
+    expect([await s.end(committed), await s.end(abandoned)]).toEqual(['succeed', 'failed']);
+    expect([s.services.payloads('mail'), wrong.delivered]).toEqual([[committed], []]);
   },
 };

@@ -19,6 +19,8 @@ export interface Database {
    * keeps it out. Only for PostgreSQL.
    */
   commitMessage(gid: string): Promise<boolean>;
+  /** The id to which check-backs are addressed, read as an operator reads it. */
+  id(): Promise<string | undefined>;
   /** The URL of another database on the same server, with the table `effect`. Only for MariaDB. */
   neighbour(): Promise<string>;
   /** Inserts the identity row of a message as 1.0.0-rc.5 does. */
@@ -73,6 +75,8 @@ export async function startDatabase(dialect: Dialect): Promise<Database> {
       );
       return rows.length > 0;
     },
+    id: async () =>
+      (await query("SELECT reason AS op FROM dtm_barrier.barrier WHERE gid = ''"))[0]?.op,
     neighbour: async () => {
       await query('CREATE DATABASE IF NOT EXISTS neighbour');
       await query('CREATE TABLE IF NOT EXISTS neighbour.effect LIKE effect');

@@ -198,7 +198,7 @@ export class App {
       defined({ endpoints, withoutReceipts, totalTimeoutMs, signingKeys }),
     );
     this.#workflows = workflowsOf(deployment.workflows);
-    this.#database = openDatabase(deployment.database, defined({ name: deployment.barrier }));
+    this.#database = openDatabase(deployment.database);
     this.#worker = this.#newWorker(deployment);
     const { barrier } = this.#database;
     const routes = {
@@ -252,7 +252,7 @@ export class App {
     await this.#database.close();
   }
 
-  #newWorker({ queue, callback, runsMax, barrier }: Deployment): Worker {
+  #newWorker({ queue, callback, runsMax, answersCheckBacks }: Deployment): Worker {
     const options = {
       ...defined({ callback, runsMax }),
       workflows: [...this.#workflows.values()],
@@ -260,7 +260,7 @@ export class App {
       onError: (error: unknown, gid: string) => console.error(`${gid}: ${String(error)}`),
     };
     if (queue === undefined) return this.#client.worker({ ...options, callback: callback! });
-    const barriers = barrier === undefined ? [] : [this.#database.barrier];
+    const barriers = answersCheckBacks === true ? [this.#database.barrier] : [];
     return this.#client.worker({ ...options, queue, barriers });
   }
 

@@ -4,7 +4,6 @@ import mysql from 'mysql2/promise';
 import pg from 'pg';
 import {
   type Barrier,
-  type BarrierOptions,
   type Branch,
   mysqlBarrier,
   postgresBarrier,
@@ -25,18 +24,18 @@ function noting(values: string): Database['noteEffect'] {
     connection.query(`INSERT INTO effect (gid, op) VALUES (${values})`, [gid, op]);
 }
 
-export function openDatabase(url: string | undefined, options: BarrierOptions): Database {
+export function openDatabase(url: string | undefined): Database {
   if (url?.startsWith('mysql') === true) {
     const pool = mysql.createPool(url);
     return {
-      barrier: mysqlBarrier<mysql.PoolConnection>(pool, options),
+      barrier: mysqlBarrier<mysql.PoolConnection>(pool),
       noteEffect: noting('?, ?'),
       close: () => pool.end(),
     };
   }
   const pool = new pg.Pool({ connectionString: url });
   return {
-    barrier: postgresBarrier<pg.PoolClient>(pool, options),
+    barrier: postgresBarrier<pg.PoolClient>(pool),
     noteEffect: noting('$1, $2'),
     close: () => pool.end(),
   };

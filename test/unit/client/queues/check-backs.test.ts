@@ -1,4 +1,4 @@
-// Check-backs through a queue: which barrier a message names, and which barrier answers.
+// Check-backs through a queue: which database a message names, and which barrier answers.
 
 import Database from 'libsql';
 import { expect, it, vi } from 'vitest';
@@ -6,29 +6,22 @@ import {
   type Branch,
   barrierSchema,
   createWorkflow,
-  mongoBarrier,
-  mysqlBarrier,
   OngoingError,
-  ormBarrier,
-  postgresBarrier,
-  redisBarrier,
   sqliteBarrier,
 } from '../../../../src/client/index.ts';
-import { MemoryMongo } from '../lib/memory-mongo.ts';
 import { ScriptedCluster } from './scripted-cluster.ts';
 
 const order = createWorkflow({ name: 'order', run: () => Promise.resolve() });
 const MAIL = { action: 'http://mail/send' };
 const SUCCESS = { dtm_result: 'SUCCESS' };
 
-function barrierNamed(name?: string) {
+function newBarrier() {
   const database = new Database(':memory:');
   database.exec(barrierSchema('sqlite').join(';'));
-  return sqliteBarrier(database, name === undefined ? {} : { name });
+  return sqliteBarrier(database);
 }
 
 const fakeBarrier = (queryPrepared: (branch: Branch) => Promise<void>) => ({
-  name: 'db',
   databaseId: () => 'id',
   queryPrepared,
 });
@@ -42,7 +35,7 @@ function acceptingCluster(): ScriptedCluster {
 
 it('WP4, OI5: only the database that a check-back is addressed to answers it', async () => {
   const cluster = acceptingCluster();
-  const [orders, users] = [barrierNamed('orders'), barrierNamed()];
+  const [orders, users] = [newBarrier(), newBarrier()];
   const [own, other] = [`db:${orders.databaseId()}`, `db:${users.databaseId()}`];
   cluster.client.worker({ ...cluster.shop, barriers: [users, orders] });
   await cluster.client
@@ -52,20 +45,20 @@ it('WP4, OI5: only the database that a check-back is addressed to answers it', a
   const { gid, query_prepared: address } = cluster.sent('prepare')[0]!.body;
   expect(address).toBe(`queue:shop?barrier=${own}`);
   const poll = await cluster.poll('barriers');
-  expect(poll.body).toMatchObject({ barriers: [other, own, 'orders'], workflows: [] });
+  expect(poll.body).toMatchObject({ barriers: [other, own], workflows: [] });
   await poll.respond({
     work: [
       { id: 'right', gid, barrier: own },
       { id: 'by name', gid, barrier: 'orders' },
-      { id: 'unknown', gid, barrier: 'Orders' },
+      { id: 'unknown', gid, barrier: 'db:other' },
       { id: 'unnamed', gid },
-      { id: 'never sent', gid: 'other', barrier: 'orders' },
+      { id: 'never sent', gid: 'other', barrier: own },
     ],
   });
   const answers = cluster.answers as { id: string; outcome: string }[];
   expect(Object.fromEntries(answers.map(({ id, outcome }) => [id, outcome]))).toEqual({
     right: 'committed',
-    'by name': 'committed',
+    'by name': 'error',
     unknown: 'error',
     unnamed: 'error',
     'never sent': 'not_committed',
@@ -80,7 +73,12 @@ it('WP4: a failure of the database, or an open transaction, is not "not committe
     throw branch.gid === 'open' ? new OngoingError('locked') : new Error('connection refused');
   };
   cluster.client.worker({ ...cluster.shop, barriers: [fakeBarrier(queryPrepared)] });
-  const work = ['open', 'down'].map((gid) => ({ id: gid, gid, barrier: 'db', barrier_age: 7_200 }));
+  const work = ['open', 'down'].map((gid) => ({
+    id: gid,
+    gid,
+    barrier: 'db:id',
+    barrier_age: 7_200,
+  }));
   await (await cluster.poll('barriers')).respond({ work });
   expect(cluster.answers).toMatchObject([
     { id: 'open', outcome: 'busy' },
@@ -100,7 +98,7 @@ it('answers a few check-backs at a time, also while it has no room for workflows
   const poll = await cluster.poll('barriers');
   expect(poll.body['room']).toBe(4);
   await poll.respond({
-    work: ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, gid: id, barrier: 'db' })),
+    work: ['a', 'b', 'c', 'd', 'e'].map((id) => ({ id, gid: id, barrier: 'db:id' })),
   });
   expect(running).toBe(4);
   expect(cluster.answers).toMatchObject([{ id: 'e', outcome: 'busy' }]);
@@ -111,7 +109,7 @@ it('gets its room back from check-backs that fail, or whose database never respo
   const queryPrepared = ({ gid }: Branch): Promise<void> =>
     gid === 'down' ? Promise.reject(new Error('connection refused')) : new Promise(() => undefined);
   cluster.client.worker({ ...cluster.shop, barriers: [fakeBarrier(queryPrepared)] });
-  const workOf = (...gids: string[]) => gids.map((gid) => ({ id: gid, gid, barrier: 'db' }));
+  const workOf = (...gids: string[]) => gids.map((gid) => ({ id: gid, gid, barrier: 'db:id' }));
   await (await cluster.poll('barriers')).respond({ work: workOf('down') });
   await (await cluster.poll('barriers')).respond({ work: workOf('a', 'b', 'c', 'd') });
   expect(cluster.answers).toMatchObject([{ id: 'down', outcome: 'error' }]);
@@ -124,7 +122,7 @@ it('gets its room back from check-backs that fail, or whose database never respo
 it('a prepared message can name a queue and a barrier for its check-back', async () => {
   const cluster = acceptingCluster();
   const message = cluster.client.msg({ gid: 'm' }).add(MAIL);
-  const barrier = barrierNamed();
+  const barrier = newBarrier();
   await message.prepare({ queue: 'shop', barrier });
   expect(cluster.sent('prepare')).toMatchObject([
     { body: { gid: 'm', query_prepared: `queue:shop?barrier=db:${barrier.databaseId()}` } },
@@ -133,7 +131,7 @@ it('a prepared message can name a queue and a barrier for its check-back', async
 
 it("a start on commit names its workflow's queue for the check-back, unless it has a URL", async () => {
   const cluster = acceptingCluster();
-  const barrier = barrierNamed('orders');
+  const barrier = newBarrier();
   const worker = cluster.client.worker({
     ...cluster.shop,
     workflows: [order],
@@ -152,11 +150,7 @@ it("a start on commit names its workflow's queue for the check-back, unless it h
     },
   ]);
   await expect(
-    worker.startOnCommit(
-      order,
-      { ...options, gid: 'c', barrier: barrierNamed('users') },
-      () => undefined,
-    ),
+    worker.startOnCommit(order, { ...options, gid: 'c', barrier: newBarrier() }, () => undefined),
   ).rejects.toThrow(/is not among the barriers of this worker/);
 });
 
@@ -165,7 +159,7 @@ it.each([
   ['http://shop/check#top', 'http://shop/check?barrier_db='],
 ])("OI5: the database's id is a parameter of its own in %s", async (checkBack, prefix) => {
   const cluster = acceptingCluster();
-  const barrier = barrierNamed();
+  const barrier = newBarrier();
   await cluster.client
     .msg()
     .add(MAIL)
@@ -176,8 +170,8 @@ it.each([
 });
 
 it('rejects a check-back whose barrier is ambiguous or written by hand', async () => {
-  const { client, shop } = new ScriptedCluster();
-  const barrier = barrierNamed('orders');
+  const { client } = new ScriptedCluster();
+  const barrier = newBarrier();
   const send = (options: object) =>
     client
       .msg()
@@ -186,9 +180,6 @@ it('rejects a check-back whose barrier is ambiguous or written by hand', async (
   await expect(send({ queue: 'shop', checkBack: 'http://shop' })).rejects.toThrow(/not both/);
   await expect(send({ checkBack: 'queue:shop?barrier=users' })).rejects.toThrow(/For a queue/);
   await expect(send({})).rejects.toThrow(/unless there is the option queue/);
-  const barriers = [barrier, barrierNamed('orders')];
-  expect(() => client.worker({ ...shop, barriers })).toThrow('two barriers are named orders');
-  expect(() => barrierNamed('my db')).toThrow(/a barrier's name must be/);
 });
 
 it('OI5: a clone that has got a new id answers nothing for its original', async () => {
@@ -226,7 +217,7 @@ it('polls once its database has a table, and says why it cannot before', async (
 
 it('answers for its other databases while one is down, and reports that one', async () => {
   const cluster = acceptingCluster();
-  const up = barrierNamed();
+  const up = newBarrier();
   const down = {
     databaseId: () => Promise.reject(new Error('connection refused')),
     queryPrepared: () => undefined,
@@ -238,18 +229,6 @@ it('answers for its other databases while one is down, and reports that one', as
   await poll.respond({ work: [{ id: 'a', gid: 'm', barrier: address }] });
   expect(cluster.answers).toMatchObject([{ id: 'a', outcome: 'not_committed' }]);
   expect(cluster.hidden).toHaveLength(1);
-});
-
-it('a barrier of any kind has its name', () => {
-  const named = { name: 'db' };
-  const barriers = [
-    postgresBarrier({} as never, named),
-    mysqlBarrier({} as never, named),
-    mongoBarrier(new MemoryMongo(), named),
-    redisBarrier({} as never, named),
-    ormBarrier({ dialect: 'postgres' } as never, named),
-  ];
-  expect(barriers.map(({ name }) => name)).toEqual(barriers.map(() => 'db'));
 });
 
 it.each([

@@ -19,7 +19,7 @@ _READ_SECONDS = 5
 
 
 class Addresses:
-    """Each barrier has the id of its database, and the name by which earlier releases knew it."""
+    """A barrier's address has the id of its database."""
 
     def __init__(self, executor: Executor, barriers: Sequence[BaseBarrier[Any]]) -> None:
         self._executor, self._barriers = executor, barriers
@@ -40,14 +40,13 @@ class Addresses:
             self._changed.wait_for(lambda: self._ids or not self._reading, _READ_SECONDS)
             if not self._ids:
                 raise BarrierError(f"a barrier's database id cannot be read: {self._error}")
-            names = [one.name for one in self._barriers if one.name]
-            return [*map(address_of_database, self._ids.values()), *names]
+            return [*map(address_of_database, self._ids.values())]
 
     def find(self, address: str) -> tuple[BaseBarrier[Any], str]:
         """Return the barrier, and the database id that it must still have."""
         with self._changed:
             by_id = {address_of_database(own): (one, own) for one, own in self._ids.items()}
-        return ({one.name: (one, "") for one in self._barriers} | by_id)[address]
+        return by_id[address]
 
     def _begin_read(self, barrier: BaseBarrier[Any]) -> None:
         async def read() -> str | BaseException:

@@ -82,8 +82,6 @@ class Worker:
         self._observer = Observer()
         self._started: tuple[int, ExitStack] | None = None
         _checks.require(len(self._workflows) == len(workflows), "two workflows have one name")
-        names = [one.name for one in barriers if one.name]
-        _checks.require(len(set(names)) == len(names), "two barriers have one name")
         _checks.require(workflows or barriers, "a worker needs workflows or barriers")
         _checks.require(
             len(workflows) <= _WORKFLOWS_MAX and len(barriers) <= _BARRIERS_MAX,

@@ -61,16 +61,6 @@ public final class AssentClient {
     return builder(List.of(endpoints));
   }
 
-  /** Is {@link #builder(List)}. The first argument selects nothing. */
-  public static Builder builder(Defaults defaults, List<String> endpoints) {
-    return builder(endpoints);
-  }
-
-  /** Is {@link #builder(String...)}. The first argument selects nothing. */
-  public static Builder builder(Defaults defaults, String... endpoints) {
-    return builder(endpoints);
-  }
-
   /** Describes a saga. Nothing is sent before its {@code run} or {@code submit}. */
   public Saga saga(String gid) {
     return new Saga(this, gid);

@@ -189,7 +189,7 @@ public abstract sealed class TransactionBuilder<B extends TransactionBuilder<B>>
 
   /** The mark {@code defaults} tells the cluster that the sender is no client of dtm. */
   private static ObjectNode withOptions(ObjectNode body, ObjectNode sent) {
-    sent.put("defaults", Defaults.V1_0.toString());
+    sent.put("defaults", "1.0");
     body.withObjectProperty("branch_headers").put(OPTIONS_HEADER, Json.ascii(sent.toString()));
     return body;
   }

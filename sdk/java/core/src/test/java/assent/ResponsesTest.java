@@ -135,18 +135,6 @@ class ResponsesTest {
   }
 
   @Test
-  void theArgumentDefaultsSelectsNothing() {
-    saga().submit();
-    String without = request;
-    client =
-        AssentClient.builder(Defaults.V1_0, "http://127.0.0.1:" + node.getAddress().getPort())
-            .build();
-    saga().submit();
-    assertEquals(without, request);
-    assertThrows(IllegalArgumentException.class, () -> Defaults.of("1.1"));
-  }
-
-  @Test
   void aTryIsSentOnceIfRetriesAreOff() {
     AtomicInteger calls = new AtomicInteger();
     node.createContext(

@@ -1,7 +1,6 @@
 package assent.junit;
 
 import assent.AssentClient;
-import assent.Defaults;
 import assent.internal.Http;
 import assent.internal.Json;
 import assent.internal.Receipts;
@@ -103,11 +102,6 @@ public final class AssentNode
   /** Returns a new client without further options. */
   public AssentClient client() {
     return AssentClient.builder(url()).build();
-  }
-
-  /** Is {@link #client()}. The argument selects nothing. */
-  public AssentClient client(Defaults defaults) {
-    return client();
   }
 
   /** Returns a verifier of its calls to the service at this origin. */

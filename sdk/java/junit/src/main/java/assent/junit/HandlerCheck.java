@@ -1,6 +1,5 @@
 package assent.junit;
 
-import assent.Defaults;
 import assent.handler.Barrier;
 import assent.handler.Handlers;
 import assent.handler.Request;
@@ -35,11 +34,6 @@ public final class HandlerCheck {
    */
   public HandlerCheck(Barrier barrier, Runnable reset, Supplier<?> state) {
     this(barrier, reset, state, null, true);
-  }
-
-  /** Is {@link #HandlerCheck(Barrier, Runnable, Supplier)}. The first argument selects nothing. */
-  public HandlerCheck(Defaults defaults, Barrier barrier, Runnable reset, Supplier<?> state) {
-    this(barrier, reset, state);
   }
 
   private HandlerCheck(

@@ -1,6 +1,5 @@
 package assent.spring;
 
-import assent.Defaults;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -13,7 +12,6 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  */
 @ConfigurationProperties(prefix = "assent", ignoreUnknownFields = false)
 record AssentProperties(
-    String defaults,
     @DefaultValue List<String> withoutReceipts,
     @DefaultValue List<String> endpoints,
     String sslBundle,
@@ -27,12 +25,6 @@ record AssentProperties(
     Boolean requireReceipt,
     @DefaultValue Signature signature,
     @DefaultValue Table barrier) {
-
-  AssentProperties {
-    if (defaults != null) {
-      Defaults.of(defaults);
-    }
-  }
 
   record Signature(
       @DefaultValue("true") boolean verify,

@@ -135,11 +135,6 @@ class StartupTest {
   }
 
   @Test
-  void unknownDefaultsAreNotIgnored() {
-    expectFailure(Reads.class, Map.of("assent.defaults", "1"), "defaults must be 1.0");
-  }
-
-  @Test
   void settingsThatWorkAgainstTheStarterGetAWarning() {
     try (AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext()) {
       Map<String, Object> properties =
