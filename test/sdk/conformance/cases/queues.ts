@@ -394,7 +394,8 @@ export const QUEUES: Cases = {
     await worker(s, [], { database: right.url, answersCheckBacks: true });
     await s.until(async () => {
       const { body } = await exchange(s.node.origin, { method: 'GET', target: '/v1/problems' });
-      return body.includes(`The queue ${s.gid} has 2 check-backs`) || undefined;
+      const { problems } = JSON.parse(body) as { problems: { kind: string; subject?: string }[] };
+      return problems.find(({ kind, subject }) => kind === 'no_worker' && subject === s.gid);
     });
     const url = `queue:${s.gid}?barrier=db:${await right.id()}`;
     for (const gid of [committed, abandoned]) {
