@@ -81,7 +81,6 @@ func declareSchedule(ctx context.Context, c core.Conn, s Schedule, transaction a
 		return usagef("the transaction cannot be sent as JSON: %v", err)
 	}
 	delete(fields, "gid")
-	fields["stable_gids"] = json.RawMessage("true")
 	body := struct {
 		Cron            string                     `json:"cron,omitempty"`
 		TimeZone        string                     `json:"timeZone,omitempty"`

@@ -71,8 +71,7 @@ export async function declareSchedule(
     catchupWindowMs: msOf('catchupWindow'),
     paused,
     version,
-    // With `stable_gids`, the gid of a trigger's run follows from the trigger's id alone.
-    transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined, stable_gids: true },
+    transaction: { ...transactionBody({ ...request, gid: '' }), gid: undefined },
   };
   const response = await sendToSchedule(context, id, '', body, { signal });
   const { warnings = [] } = response as { readonly warnings?: readonly string[] };

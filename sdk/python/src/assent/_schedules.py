@@ -55,7 +55,7 @@ async def declare(
     workers = _checks.workers(queue, None)
     start = _handle.start_body(cluster, workflow, schedule_id, value, workers, rest)
     del start["gid"]
-    body |= {"overlap": overlap, "transaction": start | {"stable_gids": True}}
+    body |= {"overlap": overlap, "transaction": start}
     with public_errors():
         reply = await cluster.post(f"/v1/schedules/{quote(schedule_id, safe='')}", body)
     for warning in reply.get("warnings", ()):
