@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"assent.example/assent"
 	"assent.example/assent/durable"
 )
 
