@@ -117,10 +117,7 @@ export const ACCESS_ENDPOINTS = {
     input: z.strictObject({ name, ...changeFields }),
     response: z.object({
       token,
-      warnings: z
-        .array(z.string())
-        .optional()
-        .describe('What stops with it, such as its schedules.'),
+      warnings: z.array(z.string()).describe('What stops with it, such as its schedules.'),
       index: raftIndex.nullable(),
     }),
   },

@@ -61,7 +61,7 @@ const migrationId = z.string().regex(/^[0-9a-f]{32}$/, 'must be 32 hexadecimal d
 
 const migration = z.object({
   id: migrationId.nullable().optional().describe("dtm's store has it too. Null: none is recorded."),
-  clusterId: z.string().optional(),
+  clusterId: z.string(),
   phase,
   router: routerReport.extend({ isLive: z.boolean(), seenMs: time }).nullable(),
 });

@@ -72,7 +72,6 @@ const summary = z.object({
   }),
   failedInARow: z
     .int()
-    .optional()
     .describe('The runs that have failed since the last success or acknowledgement.'),
   createdMs: z.int(),
   updatedMs: z.int(),
@@ -99,7 +98,6 @@ const schedule = summary.extend({
     .describe('The last ten, newest first.'),
   dropped: z
     .array(z.object({ gid: z.string(), scheduledMs: z.int() }))
-    .optional()
     .describe(
       'Up to 100 queued runs that were dropped, and neither requested again nor acknowledged.',
     ),
@@ -112,7 +110,6 @@ const schedule = summary.extend({
         atMs: z.number(),
       }),
     )
-    .optional()
     .describe('What has not run, and was neither made up for nor acknowledged.'),
   gaps: z
     .array(z.object({ fromMs: z.int(), untilMs: z.int(), inDoubt: z.boolean() }))

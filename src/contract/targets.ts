@@ -151,10 +151,7 @@ const force = z.boolean().default(false).describe('Accept a target that has neve
 const changed = z.object({
   target: target.describe('The target after the change.'),
   changed: z.boolean().describe('False if it was already in this state.'),
-  warnings: z
-    .array(z.string())
-    .optional()
-    .describe('Such as that the path matches no known route.'),
+  warnings: z.array(z.string()).describe('Such as that the path matches no known route.'),
   index: raftIndex.nullable(),
 });
 

@@ -159,14 +159,15 @@ export class Client {
         });
       }
       const { outcome, nodeId } = await this.ask(request, random);
-      const isOverloaded =
+      // A node responds with 503 to these results.
+      const isUnavailable =
         outcome?.kind === 'applied' &&
         outcome.result.kind === 'error' &&
-        outcome.result.code === 'OVERLOADED';
-      if (outcome?.kind === 'applied' && !isOverloaded && !this.#isOfLostRecord(outcome.result)) {
+        (outcome.result.code === 'OVERLOADED' || outcome.result.code === 'NOT_FINALIZED');
+      if (outcome?.kind === 'applied' && !isUnavailable && !this.#isOfLostRecord(outcome.result)) {
         return { result: outcome.result, nodeId };
       }
-      if (outcome?.kind === 'rejected' || isOverloaded) {
+      if (outcome?.kind === 'rejected' || isUnavailable) {
         this.stats.refused++;
       } else {
         this.stats.unknown++;

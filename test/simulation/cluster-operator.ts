@@ -17,7 +17,6 @@ import type {
 import type { LocalReplica } from '../../src/engine/replica/index.ts';
 import {
   CLUSTER_VERSION_MAX,
-  CLUSTER_VERSION_MIN,
   type Configuration,
   clusterVersionOf,
   isJoint,
@@ -28,7 +27,7 @@ import {
 } from '../../src/raft/index.ts';
 import { MembersWatch } from './members-watch.ts';
 import { MembershipRequests } from './membership-requests.ts';
-import type { OperatorOptions } from './options.ts';
+import { OLD_CLUSTER_VERSION, type OperatorOptions } from './options.ts';
 import type { Prng } from './prng.ts';
 import type { ReplicaFaults } from './replica-faults.ts';
 import type { ReplicaHost } from './replica-host.ts';
@@ -201,7 +200,7 @@ export class ClusterOperator implements Operator {
       await this.#pause(random.exponential(700));
       const old = hosts.filter((host) => host.clusterVersionMax < CLUSTER_VERSION_MAX);
       if (this.#mayGoBack && random.chance(0.15)) {
-        this.#install(random.pick(hosts), CLUSTER_VERSION_MIN);
+        this.#install(random.pick(hosts), OLD_CLUSTER_VERSION);
       } else if (old.length > 0 && (old.length === hosts.length || random.chance(0.5))) {
         this.#install(random.pick(old), CLUSTER_VERSION_MAX);
       } else {

@@ -25,6 +25,12 @@ import type { NetworkOptions } from './sim-network.ts';
 import type { ParticipantOptions } from './sim-participants.ts';
 import type { WorkloadOptions } from './workload.ts';
 
+/**
+ * What an old program knows. While the previous release has today's cluster version, a cluster of
+ * this version is outdated, and serves only after it is finalized.
+ */
+export const OLD_CLUSTER_VERSION = CLUSTER_VERSION_MAX - 1;
+
 export interface OperatorOptions {
   /** The cluster version at the beginning, which is also all that its first programs know. */
   readonly firstVersion: number;
@@ -39,13 +45,17 @@ export interface OperatorOptions {
 
 export function drawClusterOptions(random: Prng, nodes: number | undefined): ReplicaOptions {
   const options = drawReplicaOptions(random, nodes);
+  // The patterns have their crowds at the level below. Here, more runs find more than larger ones.
+  const sagaMeanMs = random.pick([100, 300, 1_000]);
+  const yesterdayMs = random.pick([0, 3_000]);
+  const firstVersion = random.pick([OLD_CLUSTER_VERSION, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX]);
   return {
     ...options,
-    // The patterns have their crowds at the level below. Here, more runs find more than larger ones.
-    workload: { ...options.workload, sagaMeanMs: random.pick([100, 300, 1_000]) },
-    yesterdayMs: random.pick([0, 3_000]),
+    workload: { ...options.workload, sagaMeanMs },
+    // The operator begins only in the morning, and an outdated cluster does no work before that.
+    yesterdayMs: firstVersion < CLUSTER_VERSION_MIN ? 0 : yesterdayMs,
     operator: {
-      firstVersion: random.pick([CLUSTER_VERSION_MIN, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX]),
+      firstVersion,
       operators: random.pick([1, 2]),
       requestMeanMs: random.pick([300, 1_000, 3_000]),
       votersMin: options.nodes < 3 ? 1 : random.pick([1, 3, 3]),

@@ -1,8 +1,8 @@
 import { Notice } from './layout.tsx';
 import { ServerText } from './text.tsx';
 
-/** What a node warns of, in a preview or a result. A node of an earlier release may send none. */
-export function Warnings({ warnings = [] }: { readonly warnings: readonly string[] | undefined }) {
+/** What a node warns of, in a preview or a result. */
+export function Warnings({ warnings }: { readonly warnings: readonly string[] }) {
   return warnings.map((warning) => (
     <Notice key={warning} tone="warn">
       <ServerText text={warning} />

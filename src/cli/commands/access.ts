@@ -33,7 +33,7 @@ function showIssued({ token, secret }: IssuedSecret): string {
 }
 
 function showRevoked(
-  { token, warnings = [], index }: ResponseOf<'POST /v1/tokens/{name}/revoke'>,
+  { token, warnings, index }: ResponseOf<'POST /v1/tokens/{name}/revoke'>,
   view: View,
 ): Lines {
   return [

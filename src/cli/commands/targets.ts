@@ -175,7 +175,7 @@ const show = command({
 
 /** Shows a target after a change, without its health, which still reflects the minute before. */
 function showChanged(
-  { target, changed, warnings = [] }: ResponseOf<'POST /v1/targets/{target}/pause'>,
+  { target, changed, warnings }: ResponseOf<'POST /v1/targets/{target}/pause'>,
   view: View,
 ): Lines {
   const limitsSummary = limitsText(target);

@@ -10,19 +10,10 @@ type Row = Detail['rows'][number];
 const BAD = /^(not_undone|partly_undone|exhausted)$/;
 const WARNING = /^(retrying|unknown|compensation_stuck|timed_out)$/;
 
-/** A node of the previous release sends no `state`. */
-export function rowStateText(
-  { state, status }: Partial<Pick<Row, 'state' | 'status'>>,
-  view: View,
-): string {
-  const word = state ?? status ?? '';
-  const text = word.replaceAll('_', ' ');
-  if (BAD.test(word)) return view.colors.red(text);
-  return WARNING.test(word) ? view.colors.yellow(text) : view.state(text);
-}
-
-export function recapText({ recap }: Partial<Pick<Detail, 'recap'>>): string | undefined {
-  return recap?.sentence;
+export function rowStateText({ state }: Pick<Row, 'state'>, view: View): string {
+  const text = state.replaceAll('_', ' ');
+  if (BAD.test(state)) return view.colors.red(text);
+  return WARNING.test(state) ? view.colors.yellow(text) : view.state(text);
 }
 
 export function showTimeline({ rows, type, data, redacted }: Detail, view: View): Lines {

@@ -49,9 +49,7 @@ function rateSparklines({ history, perSecond }: Frame['overview'], { colors }: V
   });
 }
 
-/** A node of the previous release sends no `retention`. */
-function historyText({ retention }: Partial<Frame['overview']>): string | undefined {
-  if (retention === undefined) return undefined;
+function historyText({ retention }: Frame['overview']): string {
   const { oldestMs, minMs, maxMs } = retention;
   const reach = oldestMs === null ? 'empty' : `back to ${timeText(oldestMs)}`;
   const extension = maxMs > minMs ? `, and up to ${durationText(maxMs)} while there is room` : '';

@@ -8,13 +8,12 @@ import { flag, integer, optional, orElse, REASON, text } from '../parameters.ts'
 import { durationText, numberText, operand, pathOption, shellQuote, timeText } from '../text.ts';
 import { columnIfUsed, type Lines, type View } from '../view.ts';
 import { FILTER_OPTIONS, filterOf, GID, START_TARGET } from './filter.ts';
-import { recapText, rowStateText, showTimeline } from './timeline.ts';
+import { rowStateText, showTimeline } from './timeline.ts';
 import {
   lineageFacts,
   progressText,
   relatedCommands,
   rowNote,
-  shownStatus,
   waitingText,
 } from './workflow-text.ts';
 
@@ -129,7 +128,7 @@ const list = command({
         gid: ({ gid }) => gid,
         ...columnIfUsed(transactions, 'name', ({ name }) => name),
         type: ({ type }) => type,
-        status: (summary) => view.state(shownStatus(summary)),
+        status: (summary) => view.state(summary.shownStatus),
         age: ({ createdMs }) => durationText(nowMs - createdMs),
         tries: ({ attemptCount }) => attemptCount,
         'stuck on': ({ obstacle: blocker }) =>
@@ -364,7 +363,7 @@ const show = command({
         name: detail.name,
         labels: pairsText(detail.labels, '=', ', '),
         type: `${detail.concurrent ? 'concurrent ' : ''}${type} over ${protocol}`,
-        status: waitingText(detail) ?? view.state(shownStatus(detail)),
+        status: waitingText(detail) ?? view.state(detail.shownStatus),
         'pending rollback': detail.pendingRollback?.replace('_', ' '),
         progress: progressText(detail, view),
         ...lineageFacts(detail),
@@ -381,7 +380,7 @@ const show = command({
         'custom data': data?.customData,
         input: data?.inputText,
         result: data?.resultText ?? (data?.result && `${data.result} (base64)`),
-        steps: recapText(detail),
+        steps: detail.recap.sentence,
         now: detail.explanation.sentence,
       }),
       showTimeline(detail, view),

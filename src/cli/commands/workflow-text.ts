@@ -19,12 +19,6 @@ const AWAITED = {
   provider: 'its provider',
   pause: 'the end of a pause',
 };
-/** A node of the previous release sends no `shownStatus`. */
-export function shownStatus(
-  summary: Pick<Detail, 'status'> & Partial<Pick<Detail, 'shownStatus'>>,
-): string {
-  return summary.shownStatus ?? summary.status;
-}
 
 export function waitingText({ waitingOn }: Detail): string | undefined {
   return waitingOn && `waiting for ${AWAITED[waitingOn]}`;

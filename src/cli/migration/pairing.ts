@@ -77,10 +77,6 @@ export async function pairingOf(
   store: DtmStore,
   migration: Migration,
 ): Promise<Pairing> {
-  if (migration.clusterId === undefined) {
-    const hint = 'Upgrade the nodes, or use the command of their release.';
-    throw refusal('the node is older than this command, and cannot tell stores apart', hint);
-  }
   const marker = await store.readMarker();
   if (marker !== undefined) return pairingByMarker(migration, marker);
   if (typeof migration.id === 'string') return 'otherStore';
@@ -125,7 +121,7 @@ export async function pair(
   adopts = false,
 ): Promise<StoreMarker> {
   const migration = await cluster.call('GET /v1/migration', {});
-  const { clusterId = '', id: ownId = null } = migration;
+  const { clusterId, id: ownId = null } = migration;
   const pairing = await pairingOf(cluster, store, migration);
   const fresh = { id: randomBytes(16).toString('hex'), clusterId, isConfirmed: false };
   if (pairing === 'otherCluster' && adopts && ownId === null)

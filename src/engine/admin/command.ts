@@ -12,8 +12,8 @@ export interface AdminCommand<Input = never, Result = unknown> {
   readonly name: string;
   /** The required permission, which the leader checks again. Null: no permission is needed. */
   readonly needs: Permission | null;
-  /** The cluster version that it needs, if the previous release does not know it or its input. */
-  readonly since?: number | ((input: Input) => number | undefined);
+  /** The cluster version that it waits for, if the previous release does not know the command. */
+  readonly since?: number;
   /**
    * Deterministic and synchronous. If it rejects the command, it must not have written anything.
    */

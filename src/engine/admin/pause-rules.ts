@@ -13,7 +13,6 @@ import {
   type Selector,
   selectionOf,
 } from '../state/index.ts';
-import { PAUSE_RULES_VERSION } from '../transaction/index.ts';
 import { adminCommand } from './command.ts';
 
 /** The most positions of a queue that one command skips, because their transactions have ended. */
@@ -59,7 +58,6 @@ export function rejectionOfResume(
 export const pauseTransactions = adminCommand({
   name: 'pauseTransactions',
   needs: 'txn:operate',
-  since: PAUSE_RULES_VERSION,
   run(context: AdminContext, { selector }: { readonly selector: Selector }): AdminOutcome<boolean> {
     const { state, actor, reason, timeMs } = context;
     if (PAUSE_RULES.get(state, selector) !== undefined) return { kind: 'done', result: false };
@@ -75,7 +73,6 @@ export const pauseTransactions = adminCommand({
 export const resumeTransactions = adminCommand({
   name: 'resumeTransactions',
   needs: 'txn:operate',
-  since: PAUSE_RULES_VERSION,
   run(
     context: AdminContext,
     { selector, ratePerSecond }: { readonly selector: Selector; readonly ratePerSecond: number },
@@ -97,7 +94,6 @@ export const resumeTransactions = adminCommand({
 export const drainPausedQueue = adminCommand({
   name: 'drainPausedQueue',
   needs: 'cluster:admin',
-  since: PAUSE_RULES_VERSION,
   run(
     context: AdminContext,
     { selector, countMax }: { readonly selector: Selector; readonly countMax: number },

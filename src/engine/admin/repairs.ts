@@ -55,15 +55,7 @@ export const repairTransaction = adminCommand({
     const stored = load(context, gid) ?? context.findPlanned?.(state, gid);
     if (stored === undefined)
       return reject('NO_SUCH_THING', `there is no transaction ${JSON.stringify(gid)}`);
-    const repairContext = {
-      state,
-      timeMs,
-      aheadOfWallMs,
-      behindMs,
-      by: actor.name,
-      reason,
-      isUnfinalized: context.isUnfinalized,
-    };
+    const repairContext = { state, timeMs, aheadOfWallMs, behindMs, by: actor.name, reason };
     const plan = planRepair(stored, request, repairContext);
     if (plan.kind === 'rejected') return plan;
     const denial = denialOfPlan(actor, plan);

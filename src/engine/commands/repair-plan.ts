@@ -93,8 +93,6 @@ export interface RepairContext {
   readonly aheadOfWallMs?: number | undefined;
   /** How far `timeMs` is behind wall-clock time. Only the leader knows. */
   readonly behindMs?: number | undefined;
-  /** A node of the previous release may still lead. */
-  readonly isUnfinalized?: boolean | undefined;
 }
 
 export interface PlannedRepair {

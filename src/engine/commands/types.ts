@@ -181,7 +181,7 @@ export type Command =
       readonly gid: string;
       readonly expectStatus: TransactionStatus;
       readonly untilMs: number;
-      /** The cause is a pause rule, whose queue the transaction joins. Since cluster version 20. */
+      /** The cause is a pause rule, whose queue the transaction joins. */
       readonly isPaused?: true;
     }
   /** Deletes those of `gids` that have ended and whose retention is over. */
@@ -263,8 +263,6 @@ export interface CommandEntry {
   readonly behindMs?: number;
   /** The cluster is below the previous release's version, so no operation is executed. */
   readonly isOutdated?: boolean | undefined;
-  /** A node of the previous release may still lead, and must understand what is written. */
-  readonly isUnfinalized?: boolean | undefined;
   /** The target services that are at their limit of unfinished transactions. Absent: none. */
   readonly fullTargets?: ReadonlySet<string> | undefined;
   /** What the leader's own calls use of a target's limits. Absent: nothing. */

@@ -60,8 +60,6 @@ export interface OperationContext {
   /** Who requests the operation, for those of dtm's protocol. Absent: not known. */
   readonly actor?: Actor | undefined;
   readonly findPlanned?: (state: ReadableState, gid: string) => Transaction | undefined;
-  /** A node of the previous release may still lead. */
-  readonly isUnfinalized?: boolean | undefined;
   readonly sessions?: Pick<Sessions, 'close'> | undefined;
 }
 
@@ -219,11 +217,9 @@ export function buildTransaction(
   const pattern = context.patterns[kind];
   if (pattern === undefined) throw new Error(`${kind} was validated without a pattern`);
   const principals = initialPrincipals(context);
-  // A leader of the previous release would read the same calls by dtm's rule.
-  const marked = context.isUnfinalized === true ? input : withStepRules(input);
   const subscribed = subscribersOfRows(subscribers, input);
   const remoteRows = subscribed.filter(([, { isRemote }]) => isRemote).map(([row]) => row);
-  const created = pattern.create(withRemoteRows(marked, remoteRows), defaults, {
+  const created = pattern.create(withRemoteRows(withStepRules(input), remoteRows), defaults, {
     timeMs: context.timeMs,
     term: context.term,
     submitted,

@@ -123,8 +123,12 @@ function keepConcurrencyKey(
 }
 
 /** Likewise. */
-function retainIfListed(context: SaveContext, after: Transaction, { before }: Change): Transaction {
-  if (after.definition.kind !== 'typedWorkflow' || context.isUnfinalized === true) return after;
+function retainIfListed(
+  _context: SaveContext,
+  after: Transaction,
+  { before }: Change,
+): Transaction {
+  if (after.definition.kind !== 'typedWorkflow') return after;
   return withRetentionOfProblem(before, after);
 }
 

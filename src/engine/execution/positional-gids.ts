@@ -9,13 +9,10 @@ import type { DtmOperation } from '../commands/index.ts';
 import {
   type OperationResult,
   POSITIONAL_GID_EXISTS,
-  type Transaction,
   type TransactionInput,
 } from '../transaction/index.ts';
 import { load, type OperationContext } from './creation.ts';
 import { rejectionIfRemembered } from './gid-reuse.ts';
-
-const FINISH = 'let the earlier version of the program finish this call';
 
 function positionalGidOf({ options }: TransactionInput): string | undefined {
   return options.extensions?.positionalGid;
@@ -48,19 +45,10 @@ function rejectionOf(
   const other = positionalGidOf(input);
   if (other === undefined || !isUsed(context, other) || isUsed(context, input.gid))
     return undefined;
-  const advice = mayHaveRestarted(load(context, other))
-    ? `It may have rolled back and begun again under another gid, so ${FINISH}`
-    : `Compare them with "assent txn show ${other}". If the work is the same, pass ${other} as the gid in this call. Otherwise ${FINISH}`;
-  const message = `an earlier attempt of this call gave no gid, and has started the transaction ${other}. A start under another gid could repeat that work. ${advice}`;
+  // The position may hold a placeholder, or a transaction that began again under a further gid. So
+  // passing that gid is no safe advice.
+  const message = `an earlier attempt of this call gave no gid, and has used the gid ${other}. A start under another gid could repeat that work, so let the earlier version of the program finish this call`;
   return { kind: 'error', code: POSITIONAL_GID_EXISTS, message };
-}
-
-/** After a rollback, those SDKs began a TCC, an XA transaction or a message again, under a derived gid. */
-function mayHaveRestarted(stored: Transaction | undefined): boolean {
-  if (stored === undefined) return true;
-  const { definition, state } = stored;
-  const isCommitted = state.status === 'submitted' || state.status === 'succeed';
-  return !isCommitted && definition.type !== 'saga' && definition.type !== 'workflow';
 }
 
 function isUsed(context: OperationContext, gid: string): boolean {

@@ -83,7 +83,7 @@ export interface TableDeps {
   readonly budget: CommandBudget;
 }
 
-type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs' | 'isUnfinalized'> & {
+type Position = Pick<CommandEntry, 'timeMs' | 'aheadOfWallMs'> & {
   readonly term?: number;
 };
 
@@ -116,7 +116,7 @@ export class TransactionTable {
   constructor(
     state: MutableState,
     deps: TableDeps,
-    { term = 0, timeMs, aheadOfWallMs = 0, isUnfinalized }: Position,
+    { term = 0, timeMs, aheadOfWallMs = 0 }: Position,
     changes: TransactionChange[],
   ) {
     this.#changes = changes;
@@ -126,7 +126,7 @@ export class TransactionTable {
     this.#term = term;
     this.#timeMs = timeMs;
     this.#aheadOfWallMs = aheadOfWallMs;
-    this.#context = { state, table: this, patterns: deps.patterns, timeMs, isUnfinalized };
+    this.#context = { state, table: this, patterns: deps.patterns, timeMs };
   }
 
   /** A command that spans transactions must then stop (command-budget.ts). */

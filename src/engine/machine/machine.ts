@@ -264,7 +264,6 @@ export class Execution {
       actor: request.requester?.actor,
       sessions: this.#sessions,
       findPlanned: this.#deps.findPlanned,
-      isUnfinalized: this.#position.isUnfinalized,
     };
     const { isOutdated = false, isQuarantined = false } = this.#position;
     const run = (): OperationResult => {

@@ -22,7 +22,7 @@ export interface LeaderMoverDeps {
   /** The fields are updated in place when the settings change. */
   readonly zones: Zones;
   readonly raft: Pick<RaftNode, 'members' | 'leadership' | 'appliedIndex' | 'status'>;
-  readonly admin: Pick<Admin, 'state' | 'propose' | 'isAtLeast'>;
+  readonly admin: Pick<Admin, 'state' | 'propose'>;
   readonly rpc: PeerRpc;
   readonly clock: Clock;
   /** Cluster time: the clock of the timestamps in log entries. */

@@ -83,7 +83,7 @@ export interface NodeDetails {
   readonly earlyExpiryMs?: number | undefined;
   /** How many files of finished transactions await repair. */
   readonly damagedFileCount?: number | undefined;
-  /** A write of its log has been pending for an election timeout. Not reported before 1.0.0-rc.5. */
+  /** A write of its log has been pending for an election timeout. */
   readonly isDiskHung?: true | undefined;
   /** `node.zone`, if it is set. */
   readonly zone?: string | undefined;

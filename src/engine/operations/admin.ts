@@ -76,8 +76,7 @@ export class Admin {
     { actor, reason = '' }: { readonly actor: Actor; readonly reason?: string | undefined },
   ): Promise<ProposalOutcome<Result>> {
     const coordinator = this.#deps.coordinator();
-    const { name } = command;
-    const since = typeof command.since === 'function' ? command.since(input) : command.since;
+    const { name, since } = command;
     if (since !== undefined && !this.isAtLeast(since)) {
       const read = await coordinator.readNewest(() => Promise.resolve(this.isAtLeast(since)));
       if (read.kind === 'rejected')

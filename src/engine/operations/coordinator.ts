@@ -3,11 +3,11 @@
 
 import { messageOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { CLUSTER_VERSION_MAX } from '../../raft/index.ts';
+import { CLUSTER_VERSION_MIN } from '../../raft/index.ts';
 import type { AppliedEntry, OperationRequest } from '../commands/index.ts';
 import { IncompleteTransactionError, type RememberedGid, type TopicPage } from '../state/index.ts';
 import { isHistoryDamaged, isStateDamaged, StoreError } from '../store/index.ts';
-import { notFinalized, type Transaction } from '../transaction/index.ts';
+import { NOT_FINALIZED, type Transaction } from '../transaction/index.ts';
 import type { AdmissionStatus } from './admission-queue.ts';
 import { AdmittedOperations } from './admitted-operations.ts';
 import {
@@ -34,7 +34,6 @@ import type {
   TopicFilter,
   WaitOutcome,
 } from './types.ts';
-import { VERSION_GATES, type VersionGate } from './version-gates.ts';
 import { Waits } from './waits.ts';
 
 /** Reads this node's applied state. The reads are linearizable after a ReadIndex. */
@@ -193,39 +192,40 @@ export class LocalCoordinator implements Coordinator {
 
   #execute(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
     if (request.kind === 'forceStop') return this.repair(request, timeoutMs);
-    const version = this.#deps.clusterVersion();
-    const gate =
-      version >= CLUSTER_VERSION_MAX
-        ? undefined
-        : VERSION_GATES.find((one) => version < one.version && one.isUsedBy(request));
-    if (gate !== undefined) return this.#executeIfUpgraded(request, timeoutMs, gate);
     const mayRunSaga = request.kind === 'submit' || request.kind === 'prepareStart';
     const sent =
       mayRunSaga && this.#deps.commitsEachResult?.() === true
         ? { ...request, defaults: { ...request.defaults, commitEachResult: true as const } }
         : request;
-    return this.#operations.execute(sent, timeoutMs, this.#deps.isQuarantined);
+    return this.#send(sent, timeoutMs, this.#deps.isQuarantined);
   }
 
   /**
-   * Executes the request only if the cluster version supports its feature, which an older leader
-   * would ignore. This node may just lag, so it catches up before it checks.
+   * Sends nothing while the cluster is outdated. A leader of the previous release would still
+   * execute the request, although its cluster version may lack a feature that the request uses.
    */
-  async #executeIfUpgraded(
+  #send(
     request: OperationRequest,
     timeoutMs: number,
-    { version, feature }: VersionGate,
+    isQuarantined?: () => boolean,
   ): Promise<OperationOutcome> {
-    const read = await this.readNewest(async () => this.#deps.clusterVersion() >= version);
-    if (read.kind === 'rejected') return read;
-    if (read.value) return this.#execute(request, timeoutMs);
-    const message = `${feature}, and ${notFinalized(version)}`;
-    return { kind: 'applied', result: { kind: 'error', message } };
+    if (!this.#isOutdated()) return this.#operations.execute(request, timeoutMs, isQuarantined);
+    // This node may just lag, so it catches up before it rejects the request.
+    return this.readNewest(() => Promise.resolve(this.#isOutdated())).then((read) => {
+      if (read.kind === 'rejected') return read;
+      return read.value
+        ? { kind: 'applied', result: NOT_FINALIZED }
+        : this.#operations.execute(request, timeoutMs, isQuarantined);
+    });
+  }
+
+  #isOutdated(): boolean {
+    return this.#deps.clusterVersion() < CLUSTER_VERSION_MIN;
   }
 
   /** Like `execute`, for an operator's request. The post-restore quarantine does not block it. */
   repair(request: OperationRequest, timeoutMs: number): Promise<OperationOutcome> {
-    return this.#operations.execute(request, timeoutMs);
+    return this.#send(request, timeoutMs);
   }
 
   waitResult(gid: string, progressAfter?: number): Promise<WaitOutcome> {

@@ -17,6 +17,5 @@ export { PeerRpc } from './peer-rpc.ts';
 export { isWaitingSubmit, priorityOf } from './priority.ts';
 export type * from './types.ts';
 export type { Consensus } from './types.ts';
-export { versionNeededBy } from './version-gates.ts';
 export { unfinishedReasonOf } from './wait-rule.ts';
 export { RemoteWaits } from './waits.ts';

@@ -178,7 +178,6 @@ export class LeaderExecution implements EntryBuilder<Command> {
       copied,
       isQuarantined,
       isOutdated: this.#clusterVersion() < CLUSTER_VERSION_MIN,
-      isUnfinalized: this.#clusterVersion() < CLUSTER_VERSION_MAX,
     };
     const execution = this.#machine.begin(position, view);
     let includedCount = 0;

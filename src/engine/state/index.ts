@@ -245,7 +245,6 @@ export { decodeTopic, encodeTopic, type Topic } from './topic-codec.ts';
 export * from './typed-workflows/workflow-problems.ts';
 export type * from './types.ts';
 export {
-  encodedRetryAtMs,
   IDLE_DUE_MS,
   indexedDueMs,
   OPERATOR_DUE_MS,

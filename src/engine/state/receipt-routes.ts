@@ -1,5 +1,5 @@
 // The routes that have sent a receipt, and so belong to a service with an SDK. They are a hash table of
-// a fixed size in the replicated state. Nodes of cluster version 19 keep these keys, and ignore them.
+// a fixed size in the replicated state.
 //
 // A full bucket drops its oldest route. That is safe: a call to a route that is not known is parked
 // instead of retried, and the route's next receipt adds the route again.

@@ -40,8 +40,6 @@ import {
 import { packTrace, withTrace } from './trace-codec.ts';
 import {
   decodedDueMs,
-  encodedRetryAtMs,
-  encodedRowRetryAtMs,
   indexedDueMs,
   inferredWaitReason,
   isInferredNeverDue,
@@ -59,7 +57,7 @@ const ROW_FIELDS = 4;
 /** Fields of the progress of a row that was registered, and to which nothing else has happened. */
 const REGISTERED_ROW_FIELDS = 2;
 /**
- * Written in place of absent details if a later field follows, because a node of cluster version 19
+ * Written in place of absent details if a later field follows, because a node of 1.0.0-rc.6
  * cannot read nil there. The space distinguishes it from details that are present but empty.
  */
 const NO_DETAILS = '{ }';
@@ -371,7 +369,9 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
     return createTimeMs === baseMs ? intervalMs : [intervalMs, createTimeMs - baseMs];
   }
   const { finishTimeMs, key } = progress;
-  const retryAtMs = encodedRowRetryAtMs(progress);
+  const isNeverDue = progress.retryAtMs === NEVER_MS;
+  // The mark counts only beside a retry time, whose value is then ignored.
+  const retryAtMs = isNeverDue ? baseMs : progress.retryAtMs;
   const fields = [
     codeOf(BRANCH_STATUSES, progress.status),
     progress.createTimeMs - baseMs,
@@ -388,7 +388,7 @@ export function packProgress(progress: BranchProgress, baseMs: number): unknown 
   ];
   const keyText = key === undefined ? null : packKey(key);
   const { isCommitted = null, details } = progress;
-  const mark = progress.retryAtMs === NEVER_MS ? NEVER_DUE : null;
+  const mark = isNeverDue ? NEVER_DUE : null;
   if (details !== undefined) return [...fields, mark, keyText, isCommitted, sortedJson(details)];
   if (isCommitted === true) return [...fields, mark, keyText, true];
   return keyText === null && mark === null ? fields : [...fields, mark, keyText];
@@ -491,7 +491,7 @@ function progressFields(row: number | readonly unknown[]): ProgressFields {
 }
 
 function packAttempt(attempt: Attempt, baseMs: number): readonly unknown[] {
-  const retryAtMs = encodedRetryAtMs(attempt);
+  const { retryAtMs } = attempt;
   const fields = [
     attempt.attempt,
     attempt.term,

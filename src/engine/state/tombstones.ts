@@ -35,7 +35,7 @@ interface Tombstone {
   readonly laterEnding?: Tombstone['ending'];
   /** It stays for at least `retention.gidMs`. */
   readonly isErased?: true;
-  /** The workflow has a successor. Since cluster version 20. */
+  /** The workflow has a successor. */
   readonly isRestarted?: true;
 }
 

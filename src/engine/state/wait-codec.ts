@@ -1,12 +1,8 @@
 // Encodes the waits that have no time (transaction/waits.ts), and gives their reasons to the records
 // of cluster version 19 and below, which have only a distant time.
-//
-// Every record still has that time too. So a node of version 19 reads the record rightly, and drops
-// the reason if it rewrites the record.
 
 import {
   type Attempt,
-  type BranchProgress,
   type CallWait,
   HOLD_TEXTS,
   lastAttempt,
@@ -29,7 +25,10 @@ export const OPERATOR_DUE_MS = 253_370_764_800_000;
 /** Where the due index has the other transactions that are never due. */
 export const IDLE_DUE_MS = OPERATOR_DUE_MS - 1;
 
-/** Ten years. A worker is told this delay, and Go's durations overflow at 292 years. */
+/**
+ * Ten years. A worker is told this delay, and Go's durations overflow at 292 years. Records up to
+ * 1.0.0-rc.6 have it as the retry delay of a parked call.
+ */
 export const PARKED_CALL_DELAY_MS = 3_650 * 86_400_000;
 
 /** The transaction's time in the due index and in its record, which is also dtm's `next_cron_time`. */
@@ -61,7 +60,7 @@ type ParkedFields = readonly [string, number, number, number, ParkingCause?];
 
 export function packParked(parked: ParkedState, baseMs: number): ParkedFields {
   const { reason, atMs, untilMs, count, cause } = parked;
-  return [reason, atMs - baseMs, Math.min(untilMs, OPERATOR_DUE_MS) - baseMs, count, cause];
+  return [reason, atMs - baseMs, cause === 'fault' ? untilMs - baseMs : 0, count, cause];
 }
 
 export function unpackParked(fields: readonly unknown[], baseMs: number): ParkedState {
@@ -78,14 +77,12 @@ function inferredParkingCause(reason: string, untilMs: number): ParkingCause {
   return reason === REFUSED_START_TEXT ? 'refusedStart' : 'retryLimit';
 }
 
-export function encodedRetryAtMs({ parkedFor, atMs, retryAtMs }: Attempt): number | undefined {
-  return parkedFor === undefined ? retryAtMs : atMs + PARKED_CALL_DELAY_MS;
-}
-
 /** If a decoded attempt has parked its call, replaces its distant retry time by the reason. */
 export function withParkingDecoded<T extends Attempt>(attempt: T, stored: CallWait | undefined): T {
   const parkedFor = stored ?? inferredCallWait(attempt);
-  return parkedFor === undefined ? attempt : { ...attempt, retryAtMs: undefined, parkedFor };
+  if (parkedFor === undefined) return attempt;
+  // The reason is stored beside the error, which an attempt from below cluster version 14 lacks.
+  return { ...attempt, error: attempt.error ?? NOT_REPEATED, retryAtMs: undefined, parkedFor };
 }
 
 function inferredCallWait({ atMs, retryAtMs = 0, error, detail }: Attempt): CallWait | undefined {
@@ -97,13 +94,6 @@ function inferredCallWait({ atMs, retryAtMs = 0, error, detail }: Attempt): Call
       ? detail.startsWith('outcome unknown, and not repeated')
       : error.kind === NOT_REPEATED.kind;
   return isNotRepeated ? 'resolution' : undefined;
-}
-
-/** Version 19 knows a parked call by the same time in its row and in its last attempt. */
-export function encodedRowRetryAtMs(progress: BranchProgress): number | undefined {
-  if (progress.retryAtMs !== NEVER_MS) return progress.retryAtMs;
-  const last = lastAttempt(progress);
-  return (last?.parkedFor === undefined ? progress.updateTimeMs : last.atMs) + PARKED_CALL_DELAY_MS;
 }
 
 /** Whether a row without the mark for that is never due, because its last attempt has parked it. */

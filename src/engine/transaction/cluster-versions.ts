@@ -1,4 +1,4 @@
-// The cluster version that each feature needs, while a node of the previous release may still lead.
+// The errors for a request that must wait for a higher cluster version.
 //
 // The cluster version is a replicated number that selects which formats may be stored and
 // replicated. Finalizing an upgrade raises it. docs/internals/formats.md lists what each version enables.
@@ -6,20 +6,9 @@
 import { FROZEN } from './frozen-texts.ts';
 import type { OperationResult } from './types.ts';
 
-/** The previous release would ignore a positional gid. */
-export const POSITIONAL_GID_VERSION = 20;
-
-/** The previous release would not follow a pending payment. */
-export const FOLLOWED_PAYMENTS_VERSION = 20;
-
-/** The previous release would make the calls of a paused transaction. */
-export const PAUSE_RULES_VERSION = 20;
-
-/** The previous release would report a restarted workflow as rolled back. */
-export const RESTART_VERSION = 20;
-
 const FINALIZE = 'upgrade all nodes, and then run "assent upgrade finalize"';
 
+/** A gate names its version as a number, so that the next upgrade does not close the gate again. */
 export function notFinalized(version: number): string {
   return `${FROZEN.needsVersion(version)}; ${FINALIZE}`;
 }

@@ -120,7 +120,7 @@ export interface RowDetails {
   readonly pivot?: PivotState | undefined;
   /** In a `join` row: the pending ending that the child has been given. */
   readonly pendingCause?: EndingCause | undefined;
-  /** The wait has timed out after a pivot, and the function has not handled that. Since cluster version 20. */
+  /** The wait has timed out after a pivot, and the function has not handled that. */
   readonly isTimeoutUnhandled?: true | undefined;
   /** In a pivot's row or a `join` row: the function has committed after that pivot's success. In a timer's row: it came between such a pivot and its commit. */
   readonly isBeforeCommit?: true | undefined;
@@ -140,7 +140,7 @@ export interface RowDetails {
   readonly isUnread?: true | undefined;
   /** In the `child` row of a stalled slice: the items that it still runs. */
   readonly stragglers?: number | undefined;
-  /** In the callback's row. Nodes of cluster version 19 keep this and the following, but ignore them. */
+  /** This and the following are in the callback's row. */
   readonly lostRuns?: LostRuns | undefined;
   /** The step's attempts that were lost with their worker, and do not count towards its maximum. */
   readonly excusedAttempts?: number | undefined;

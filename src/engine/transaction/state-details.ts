@@ -14,7 +14,7 @@ export interface StateDetails
     ConcurrencyKeyDetails {
   /** A provider has contradicted a refusal or a compensation, also of a descendant. */
   readonly hasPaymentDifference?: true | undefined;
-  /** The pause rule that it waits for, and its position in that queue. Since cluster version 20. */
+  /** The pause rule that it waits for, and its position in that queue. */
   readonly pause?: { readonly selector: string; readonly seq?: number } | undefined;
 }
 
@@ -40,11 +40,11 @@ interface EndingDetails {
   readonly escalatedBy?: EndingCause | undefined;
   /** Its rollback ends its descendants without waiting for their stopping points. */
   readonly isEndingImmediate?: true | undefined;
-  /** It has failed and is listed, so it does not expire. Since cluster version 20. */
+  /** It has failed and is listed, so it does not expire. */
   readonly awaitsAcknowledgement?: true | undefined;
   /** Its program has cancelled it, but its rollback has, or may get, another cause. */
   readonly hasIgnoredCancellation?: true | undefined;
-  /** An operator has restarted it (typed-workflows/restart.ts). Since cluster version 20. */
+  /** An operator has restarted it (typed-workflows/restart.ts). */
   readonly isRestarted?: true | undefined;
 }
 

@@ -48,7 +48,6 @@ export interface ProviderCall {
   /** A node that does not know these two ignores them, and leaves more calls to an operator. */
   readonly unlistedErrors?: UnlistedErrors | undefined;
   readonly undoneIf?: UndoneIf | undefined;
-  /** These three need cluster version 20. */
   readonly follow?: Follow | undefined;
   /** Fields that are added to a compensation if the action has a value at their JSON Pointer. */
   readonly implied?: Readonly<Record<string, StepValues>> | undefined;

@@ -111,7 +111,7 @@ export interface Extensions {
   readonly withoutReceipts?: readonly string[];
   /** If it fails, its gid is remembered as long as a workflow's. */
   readonly remembersRollback?: true;
-  /** Only a request has it (execution/positional-gids.ts). Requires cluster version 20. */
+  /** Only a request has it (execution/positional-gids.ts). */
   readonly positionalGid?: string;
   /** A client on another machine has created it, so its calls may not go to loopback. */
   readonly isRemote?: true;

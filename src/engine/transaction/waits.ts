@@ -57,7 +57,10 @@ export function plannedTime(timeMs: number | undefined): number | undefined {
   return timeMs === NEVER_MS ? undefined : timeMs;
 }
 
-/** The reasons for which a restored transaction is parked. An rc.5 leader knows a hold by these texts. */
+/**
+ * The reasons for which a restored transaction is parked. A record from below cluster version 20 has
+ * no cause, so the decoder knows a hold by these texts.
+ */
 export const HOLD_TEXTS = {
   restore: 'it comes from restored data, and waits for its release',
   uncommittedRestore:

@@ -3,7 +3,6 @@
 import type { Command, Requester } from '../commands/index.ts';
 import {
   codeOf,
-  encodedRetryAtMs,
   enumValueOf,
   FormatError,
   hasResponseFields,
@@ -220,7 +219,7 @@ function packResult(result: BranchResult): readonly unknown[] {
     result.durationMs,
     codeOf(OUTCOMES, result.outcome),
     result.detail,
-    encodedRetryAtMs(result),
+    result.retryAtMs,
     result.intervalMs,
     ...optionalResultFields(result),
   ];

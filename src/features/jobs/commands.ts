@@ -27,11 +27,7 @@ import {
   permissionDenial,
   reject,
 } from '../../engine/commands/index.ts';
-import {
-  isStoredStatus,
-  matches,
-  type TransactionFilter,
-} from '../../engine/descriptions/index.ts';
+import { matches, type TransactionFilter } from '../../engine/descriptions/index.ts';
 import { type AdminContext, load } from '../../engine/execution/index.ts';
 import {
   Catalog,
@@ -96,8 +92,6 @@ interface JobStep extends Pick<Job, 'id' | 'index'> {
   /** The next cursor, or null at the end. */
   readonly to: string | null;
 }
-
-const FAILURE_FILTER_VERSION = 20;
 
 export const RUNNING_JOBS = new Catalog<Job>('running-jobs', 4);
 export const ENDED_JOBS = new Catalog<Job>('ended-jobs', 100);
@@ -171,18 +165,6 @@ export const startJob = adminCommand({
     return { kind: 'done', result: job, auditEvent };
   },
 });
-
-/** A leader of the previous release knows no restart, and would ignore a failure filter. */
-export function startCommandFor({
-  action,
-  filter,
-}: Pick<JobSpec, 'action' | 'filter'>): typeof startJob {
-  const isNew =
-    action === 'restart' ||
-    (filter.failureKind ?? filter.failureText) !== undefined ||
-    filter.statuses?.every(isStoredStatus) === false;
-  return isNew ? { ...startJob, since: FAILURE_FILTER_VERSION } : startJob;
-}
 
 export const stopJob = adminCommand({
   name: 'stopJob',

@@ -19,7 +19,7 @@ import {
   type JobSpec,
   jobOf,
   RUNNING_JOBS,
-  startCommandFor,
+  startJob,
   stopJob,
 } from './commands.ts';
 import { JOB_MEMBERS_MAX, type JobMembers } from './members.ts';
@@ -142,7 +142,7 @@ async function start(
   const members = isLimitedToPreview
     ? previewedMembers({ seen, preview, planHash, filter })
     : undefined;
-  const { result } = await call.propose(startCommandFor(spec), { ...spec, members }, reason);
+  const { result } = await call.propose(startJob, { ...spec, members }, reason);
   previews.delete(key);
   return { ...report, job: jobView(result), index: result.index };
 }

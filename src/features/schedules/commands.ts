@@ -16,7 +16,6 @@ import {
   prefixDenial,
   reject,
 } from '../../engine/commands/index.ts';
-import { versionNeededBy } from '../../engine/operations/index.ts';
 import {
   type ReadableState,
   scheduleTemplateKey,
@@ -132,7 +131,6 @@ function done<Result>(
 export const declareSchedule: ScheduleCommand<Declaration, Change> = {
   name: 'declareSchedule',
   needs: 'txn:write',
-  since: ({ template }) => versionNeededBy(template.options),
   run(context, declaration) {
     const { state, actor } = context;
     const { id, version, template } = declaration;

@@ -18,7 +18,7 @@ export const CLUSTER_VERSION_MAX = 20;
  * The cluster version of the previous release, whose nodes can run beside this one's. A cluster below
  * it opens its data, and changes nothing until its upgrade is finalized.
  */
-export const CLUSTER_VERSION_MIN = 19;
+export const CLUSTER_VERSION_MIN = 20;
 
 export function clusterVersionOf({ version = 1 }: Pick<Configuration, 'version'>): number {
   return version;

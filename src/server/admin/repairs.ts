@@ -16,12 +16,7 @@ import type { RepairContext, RepairRequest } from '../../engine/commands/index.t
 import { findLeftoverKeys } from '../../engine/queries/index.ts';
 import { planRepair, possibleRepairs, repairReport } from '../../engine/repairs/index.ts';
 import { readTransaction } from '../../engine/store/index.ts';
-import {
-  queueAddressOf,
-  RESTART_VERSION,
-  redactedUrl,
-  type Transaction,
-} from '../../engine/transaction/index.ts';
+import { queueAddressOf, redactedUrl, type Transaction } from '../../engine/transaction/index.ts';
 import { checkCorrection, checkHeaderChanges, lostRegistration, shownValue } from '../dtm/index.ts';
 import { inputLimits } from '../dtm/input-defaults.ts';
 import { InvalidRequestError } from '../listener/errors.ts';
@@ -142,7 +137,7 @@ function repairHandler(previews: Previews<string>) {
     }
     const planHash = requestedHash ?? previews.get(key);
     const { result, index } = await call.propose(
-      action === 'restart' ? { ...repairTransaction, since: RESTART_VERSION } : repairTransaction,
+      repairTransaction,
       { ...request, planHash },
       reason,
     );
@@ -192,7 +187,6 @@ export function repairContextOf({ replica, actor }: Call): RepairContext {
     behindMs: replica.raft.clockSkew()?.behindMs,
     by: actor.name,
     reason: '',
-    isUnfinalized: replica.admin.clusterVersion < RESTART_VERSION,
   };
 }
 

@@ -31,11 +31,7 @@ export type Subcode = (typeof SUBCODES)[number];
 export type SubcodeOf = (reply: FailureReply | ErrorReply) => Subcode | undefined;
 
 const WORKFLOW_SUBCODES: readonly (readonly [RegExp, Subcode])[] = [
-  // A leader of 1.0.0-rc.5 says "durable".
-  [
-    /^this (?:workflow is |is not a workflow named |transaction is not a durable)/,
-    'OTHER_WORKFLOW',
-  ],
+  [/^this (?:workflow is |is not a workflow named )/, 'OTHER_WORKFLOW'],
   [/^this workflow has another callback URL/, 'OTHER_CALLBACK'],
   [/^the workflow (?:is being rolled back|has ended as |has timed out|has closed )/, 'SIGNAL_LATE'],
   [/^the wait for the signal \S+ has timed out/, 'SIGNAL_LATE'],

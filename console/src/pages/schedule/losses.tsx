@@ -18,7 +18,7 @@ import { useWords } from '../schedules/words.ts';
 
 type Details = ResponseOf<'GET /v1/schedules/{id}'>;
 
-function LossNotices({ losses = [], failedInARow = 0 }: Details) {
+function LossNotices({ losses, failedInARow }: Details) {
   const words = useWords();
   return (
     <>
@@ -35,7 +35,7 @@ function LossNotices({ losses = [], failedInARow = 0 }: Details) {
 export function Losses(schedule: Details) {
   const words = useWords();
   const [isOpen, setOpen] = useState(false);
-  const { id, timeZone, losses = [], dropped = [], failedInARow = 0 } = schedule;
+  const { id, timeZone, losses, dropped, failedInARow } = schedule;
   const acknowledge = (
     <Button small permission="schedule:operate" onPress={() => setOpen(true)}>
       {words.acknowledge}

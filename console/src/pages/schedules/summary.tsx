@@ -37,7 +37,7 @@ export function Starts({ type, name }: Schedule) {
   return <UntrustedText text={name === null ? type : `${type} ${name}`} />;
 }
 
-export function State({ state, problem, paused, failedInARow = 0 }: Schedule) {
+export function State({ state, problem, paused, failedInARow }: Schedule) {
   const words = useWords();
   const isFailing = state === 'active' && failedInARow > 0;
   return (

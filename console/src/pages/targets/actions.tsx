@@ -79,7 +79,7 @@ export function PauseDialog({ target, onClose }: Props) {
           <Effect text={words.pauseEffect(path && visible(path))} target={response.target} />
         </>
       )}
-      result={({ warnings = [] }) =>
+      result={({ warnings }) =>
         warnings.length === 0 ? undefined : <Warnings warnings={warnings} />
       }
     >

@@ -52,8 +52,6 @@ export interface EndingContext {
   readonly state: ReadableState;
   readonly table: Loader;
   readonly timeMs: number;
-  /** A node of the previous release may still lead. */
-  readonly isUnfinalized?: boolean | undefined;
 }
 
 /**

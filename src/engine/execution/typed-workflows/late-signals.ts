@@ -55,7 +55,7 @@ function isAfterPivot(table: Loader, { transaction }: WorkflowDraft): boolean {
 
 /** Replaces a `fail`, and what follows it, by an `error` (PV10). */
 export function withUnhandledTimeoutAsError(
-  { table, isUnfinalized }: EndingContext,
+  { table }: EndingContext,
   draft: WorkflowDraft,
   events: readonly WorkflowEvent[],
 ): readonly WorkflowEvent[] {
@@ -66,7 +66,7 @@ export function withUnhandledTimeoutAsError(
   if (!isRunning(draft.state) || lastingTimeoutRow(draft, wait) < 0) return events;
   const earlier = events.slice(0, at);
   if (!isAfterPivot(table, draft)) return events;
-  if (isUnfinalized !== true) draft.addDetails(wait, { isTimeoutUnhandled: true });
+  draft.addDetails(wait, { isTimeoutUnhandled: true });
   const detail = `the wait for the signal ${signal} has timed out after a pivot, and the function does not handle that. Send the signal, deploy code that handles the timeout, or run "assent txn abort --now"`;
   return [...earlier, { type: 'error', detail }];
 }

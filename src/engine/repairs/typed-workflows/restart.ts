@@ -26,8 +26,6 @@ import { isFromOldCluster, restorePointOf, tombstoneIn } from '../../state/index
 import {
   draftOf,
   nameOfTransaction,
-  notFinalized,
-  RESTART_VERSION,
   RESTARTS_MAX,
   restartCountOf,
   restartedAs,
@@ -92,8 +90,7 @@ function whyNotRestartable(stored: Transaction): string | undefined {
     : 'some of its steps remain or are in doubt, and a restart would repeat them';
 }
 
-function whyNoSuccessor(gid: string, { state, isUnfinalized }: RepairContext): string | undefined {
-  if (isUnfinalized === true) return notFinalized(RESTART_VERSION);
+function whyNoSuccessor(gid: string, { state }: RepairContext): string | undefined {
   if (restartCountOf(gid) > RESTARTS_MAX)
     return `a workflow can be restarted at most ${RESTARTS_MAX} times`;
   return isTaken(state, gid)

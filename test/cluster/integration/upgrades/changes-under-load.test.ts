@@ -12,6 +12,7 @@ import { previousRelease } from '../../../support/releases.ts';
 import { commandsOf, PAGES_UNDER_LOAD, runPage } from '../lib/operations-page.ts';
 import { type RunningLoad, startLoad } from '../lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
+import { RAISES_CLUSTER_VERSION } from './cluster-version.ts';
 
 const PREVIOUS = previousRelease();
 /** What cluster/build.sh ends with. */
@@ -71,6 +72,7 @@ describe('a cluster under load', { timeout: HANGS_AFTER_MS }, () => {
 
   it('refuses an older format after that, which changes no byte of its data', async ({ skip }) => {
     skip(lacksRelease);
+    skip(!RAISES_CLUSTER_VERSION, 'the previous release knows this cluster version');
     await until('node 3 knows that the upgrade is finalized', 60_000, async () => {
       const response = await fetch(`http://127.0.0.1:${cluster.basePort + 20}/v1/members`);
       return (await response.text()).includes(`"clusterVersion":${CLUSTER_VERSION_MAX}`)

@@ -8,6 +8,7 @@ import { previousRelease } from '../../../support/releases.ts';
 import { v1At } from '../../../support/v1.ts';
 import { Participant } from '../lib/participant.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
+import { RAISES_CLUSTER_VERSION } from './cluster-version.ts';
 
 type Explained = Pick<ResponseOf<'GET /v1/transactions/{gid}'>, 'status' | 'obstacle'>;
 
@@ -27,7 +28,7 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
     const response = await fetch(`${url}/api/dtmsvr/submit`, { method: 'POST', body });
     expect(await response.text()).toContain('SUCCESS');
   };
-  // Without the check of `v1`, because the previous release's responses lack fields of today's contract.
+  // Without the check of `v1`, because the previous release's responses may lack fields of today's contract.
   const read = async (path: string) =>
     (await (await fetch(`${url}/v1/transactions/${path}`)).json()) as Explained;
   const statusOf = async (gid: string) => (await read(gid)).status;
@@ -84,22 +85,26 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
   ]);
 });
 
-it('finalizing fails through a node that is not upgraded', {
-  timeout: HANGS_AFTER_MS,
-}, async () => {
-  const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
-  onTestFinished(() => cluster.destroy(), HANGS_AFTER_MS);
-  await cluster.run(`ASSENT_BUILD=${previousRelease()} cluster/up.sh`);
-  const throughNode1 = { ASSENT_ENDPOINTS: `http://127.0.0.1:${cluster.basePort}` };
-  const finalize = (option: string) => assent(`upgrade finalize --wide ${option}`, throughNode1);
-  expect((await finalize('--dry-run')).stdout).toMatch(/No\s+reachable\s+node\s+supports/);
+it.runIf(RAISES_CLUSTER_VERSION)(
+  'finalizing fails through a node that is not upgraded',
+  {
+    timeout: HANGS_AFTER_MS,
+  },
+  async () => {
+    const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
+    onTestFinished(() => cluster.destroy(), HANGS_AFTER_MS);
+    await cluster.run(`ASSENT_BUILD=${previousRelease()} cluster/up.sh`);
+    const throughNode1 = { ASSENT_ENDPOINTS: `http://127.0.0.1:${cluster.basePort}` };
+    const finalize = (option: string) => assent(`upgrade finalize --wide ${option}`, throughNode1);
+    expect((await finalize('--dry-run')).stdout).toMatch(/No\s+reachable\s+node\s+supports/);
 
-  await cluster.run(`cluster/stop.sh 3
+    await cluster.run(`cluster/stop.sh 3
     echo checkout > "$ASSENT_CLUSTER_DATA/node-3/build"
     cluster/start.sh 3
     assent member wait --healthy`);
-  const { code, stderr } = await finalize('--yes');
-  expect([code, stderr]).toEqual([7, expect.stringContaining('not upgraded yet: 1, 2')]);
-  const script = await cluster.attempt('cluster/upgrade.sh --finalize');
-  expect([script.code, script.output]).toEqual([1, expect.stringContaining('yet: 1, 2')]);
-});
+    const { code, stderr } = await finalize('--yes');
+    expect([code, stderr]).toEqual([7, expect.stringContaining('not upgraded yet: 1, 2')]);
+    const script = await cluster.attempt('cluster/upgrade.sh --finalize');
+    expect([script.code, script.output]).toEqual([1, expect.stringContaining('yet: 1, 2')]);
+  },
+);

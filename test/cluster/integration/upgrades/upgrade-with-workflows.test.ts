@@ -15,19 +15,25 @@ import { PAGES_UNDER_LOAD, runPage } from '../lib/operations-page.ts';
 import { startLoad } from '../lib/running-load.ts';
 import { HANGS_AFTER_MS, ScriptCluster } from '../lib/script-cluster.ts';
 
-type Sdk = Pick<typeof currentSdk, 'createClient' | 'createWorkflow' | 'typed'>;
+interface Sdk extends Pick<typeof currentSdk, 'createClient' | 'createWorkflow' | 'typed'> {
+  /** It has the forms of before 1.0.0-rc.6, in which a step declares no effect. */
+  readonly hasOldForms?: true;
+}
 
 const ORDER_INTERVAL_MS = 250;
 const LONG = { timeout: 3 * HANGS_AFTER_MS };
+const NOT_FINALIZED = [503, 'NOT_FINALIZED'];
 
-/** The release's SDK, in the forms that today's SDK lacks, and without `defaults`. */
+/** The release's SDK. If it has forms that today's SDK lacks, the program uses those, without `defaults`. */
 async function sdkOf(release: string): Promise<Sdk> {
   const old = (await import(join(ROOT, '.releases', release, 'dist/client/index.js'))) as Sdk & {
-    readonly DtmClient: new (options: object) => currentSdk.AssentClient;
+    readonly DtmClient?: new (options: object) => currentSdk.AssentClient;
     readonly defineWorkflow: Sdk['createWorkflow'];
   };
-  const createClient = (options: object) => new old.DtmClient(options);
-  return { createClient, createWorkflow: old.defineWorkflow, typed: old.typed };
+  const { DtmClient } = old;
+  if (DtmClient === undefined) return old;
+  const createClient = (options: object) => new DtmClient(options);
+  return { createClient, createWorkflow: old.defineWorkflow, typed: old.typed, hasOldForms: true };
 }
 
 function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
@@ -56,7 +62,7 @@ function appOf(sdk: Sdk, endpoints: readonly string[], origin: string) {
     },
   });
   // The port gives each step its effect.
-  const effect = (sdk === currentSdk ? { readOnly: true } : {}) as { readOnly: true };
+  const effect = (sdk.hasOldForms ? {} : { readOnly: true }) as { readOnly: true };
   const tick = sdk.createWorkflow({
     name: 'tick',
     ...common,
@@ -126,6 +132,14 @@ async function startOn(release: string) {
 const effectsOf = (gids: readonly string[], names = ['charge', 'ship']) =>
   gids.flatMap((gid) => names.map((name) => `/bank/${gid}/${name}`));
 
+/** The status and the error code of an empty saga's submit. */
+async function submitTo(endpoint: string, gid: string): Promise<readonly unknown[]> {
+  const body = JSON.stringify({ gid, trans_type: 'saga', steps: [{ action: '' }], payloads: [''] });
+  const response = await fetch(`${endpoint}/api/dtmsvr/submit`, { method: 'POST', body });
+  await response.arrayBuffer();
+  return [response.status, response.headers.get('assent-code')];
+}
+
 it('no transaction or workflow fails in a rolling upgrade under load', LONG, async () => {
   const shop = await startOn(previousRelease());
   await shop.schedule();
@@ -174,7 +188,7 @@ it('no transaction or workflow fails in a rolling upgrade under load', LONG, asy
   );
 });
 
-it.each(['0.20.4', '1.0.0-rc.4'])(
+it.each(['0.20.4', '1.0.0-rc.4', '1.0.0-rc.5'])(
   'the workflows of %s end rightly after all nodes have stopped, also after a way back',
   LONG,
   async (release) => {
@@ -193,17 +207,7 @@ it.each(['0.20.4', '1.0.0-rc.4'])(
     }
 
     await restartOn('checkout');
-    const body = JSON.stringify({
-      gid: 'new',
-      trans_type: 'saga',
-      steps: [{ action: '' }],
-      payloads: [''],
-    });
-    const rejected = await fetch(`${shop.endpoints[0]}/api/dtmsvr/submit`, {
-      method: 'POST',
-      body,
-    });
-    expect(await rejected.text()).toContain('assent upgrade finalize');
+    expect(await submitTo(shop.endpoints[0]!, 'new')).toEqual(NOT_FINALIZED);
     await restartOn(release);
     await shop.approve('early');
 
@@ -219,5 +223,44 @@ it.each(['0.20.4', '1.0.0-rc.4'])(
         ...effectsOf(['cancelled'], ['charge', 'undo-charge']),
       ].sort(),
     );
+  },
+);
+
+it(
+  'a new node serves nothing beside 1.0.0-rc.5, or beside an unfinalized 1.0.0-rc.6',
+  LONG,
+  async () => {
+    const shop = await startOn('1.0.0-rc.5');
+    const { cluster } = shop;
+    const [oldNode, , newNode] = shop.endpoints as [string, string, string];
+    const stopNode3For = (build: string): string =>
+      `cluster/stop.sh 3; echo ${build} > "$ASSENT_CLUSTER_DATA/node-3/build"`;
+    await shop.start('waiting');
+
+    await cluster.run(stopNode3For('checkout'));
+    await cluster.attempt('READY_SECONDS=1 cluster/start.sh 3');
+    await expect
+      .poll(() => cluster.run('cat "$ASSENT_CLUSTER_DATA"/node-3/*.log'), {
+        timeout: HANGS_AFTER_MS,
+      })
+      .toContain('too old for a rolling upgrade');
+    await cluster.run(`${stopNode3For('1.0.0-rc.5')}; cluster/start.sh 3`);
+
+    await cluster.run('cluster/upgrade.sh 1.0.0-rc.6');
+    await cluster.run(`${stopNode3For('checkout')}; cluster/start.sh 3
+    assent member wait --healthy
+    assent raft transfer-leader --to 1`);
+    // The leader would execute a request that the new node forwarded.
+    expect(await submitTo(newNode, 'rejected')).toEqual(NOT_FINALIZED);
+    expect(await submitTo(oldNode, 'served')).toEqual([200, null]);
+    expect(await (await fetch(`${oldNode}/api/dtmsvr/query?gid=rejected`)).json()).toMatchObject({
+      transaction: null,
+    });
+
+    await cluster.run(`cluster/upgrade.sh && assent upgrade finalize --yes`);
+    expect(await submitTo(newNode, 'rejected')).toEqual([200, null]);
+    await shop.port();
+    await shop.approve('waiting');
+    expect(shop.effects()).toEqual(effectsOf(['waiting']));
   },
 );

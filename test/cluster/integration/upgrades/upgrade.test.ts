@@ -50,35 +50,38 @@ it('there are recorded versions', () => {
   expect(VERSIONS).not.toEqual([]);
 });
 
-it('LT4: data from before the previous release changes in nothing until it is finalized', async () => {
-  const { node, client, answers } = await openUnfinalized('1.0.0-rc.4');
-  const v1 = v1At(node.node(1).url);
-  const saga = { gid: 'new', trans_type: 'saga', steps: [{ action: '' }], payloads: [''] };
-  const rejected = await client.post('submit', saga);
-  expect([rejected.status, rejected.text]).toEqual([
-    503,
-    expect.stringContaining('assent upgrade finalize'),
-  ]);
-  expect(rejected.text).not.toContain('FAILURE');
-  await expect(v1('POST /v1/erasures', { gids: ['told-1'] })).rejects.toThrow(
-    'assent upgrade finalize',
-  );
-  expect(await v1('GET /v1/overview')).toMatchObject({ cluster: { health: 'unavailable' } });
-  // The retries of these transactions are due, and would add attempts.
-  for (const [gid, { transaction, branches }] of answers) {
-    // What a transaction waits for follows from the time.
-    const stored: { waiting_for?: string } = { ...transaction };
-    delete stored.waiting_for;
-    expect(await client.query(gid), gid).toMatchObject({ transaction: stored, branches });
-  }
+it.each(['1.0.0-rc.4', '1.0.0-rc.5'])(
+  'LT4: the data of %s changes in nothing until it is finalized',
+  async (version) => {
+    const { node, client, answers } = await openUnfinalized(version);
+    const v1 = v1At(node.node(1).url);
+    const saga = { gid: 'new', trans_type: 'saga', steps: [{ action: '' }], payloads: [''] };
+    const rejected = await client.post('submit', saga);
+    expect([rejected.status, rejected.text]).toEqual([
+      503,
+      expect.stringContaining('assent upgrade finalize'),
+    ]);
+    expect(rejected.text).not.toContain('FAILURE');
+    await expect(v1('POST /v1/erasures', { gids: ['told-1'] })).rejects.toThrow(
+      'assent upgrade finalize',
+    );
+    expect(await v1('GET /v1/overview')).toMatchObject({ cluster: { health: 'unavailable' } });
+    // The retries of these transactions are due, and would add attempts.
+    for (const [gid, { transaction, branches }] of answers) {
+      // What a transaction waits for follows from the time.
+      const stored: { waiting_for?: string } = { ...transaction };
+      delete stored.waiting_for;
+      expect(await client.query(gid), gid).toMatchObject({ transaction: stored, branches });
+    }
 
-  await finalize({ node });
-  expect((await client.post('submit', saga)).status).toBe(200);
-  await client.ended('new', 'succeed');
-});
+    await finalize({ node });
+    expect((await client.post('submit', saga)).status).toBe(200);
+    await client.ended('new', 'succeed');
+  },
+);
 
-it('a positional gid is rejected until the upgrade from the previous release is finalized', async () => {
-  const { node, client } = await openUnfinalized('1.0.0-rc.5');
+it('a start beside a transaction that 1.0.0-rc.5 has stored at its position is rejected', async () => {
+  const { client } = await openRecorded('1.0.0-rc.5');
   const submit = (gid: string, options: object) =>
     client.post('submit', {
       gid,
@@ -87,9 +90,6 @@ it('a positional gid is rejected until the upgrade from the previous release is 
       payloads: [''],
       branch_headers: { 'Assent-Options': JSON.stringify(options) },
     });
-  expect((await submit('plain', { defaults: '1.0' })).status).toBe(200);
-  expect((await submit('own', { positional_gid: 'free' })).text).toContain('cluster version 20');
-  await finalize({ node });
   expect((await submit('own', { positional_gid: 'free' })).status).toBe(200);
   expect((await submit('twin', { positional_gid: 'succeed-1-0' })).status).toBe(422);
 });

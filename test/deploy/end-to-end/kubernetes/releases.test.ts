@@ -115,10 +115,8 @@ it(`a release of ${OLD.version} is upgraded with its values under load`, async (
   const release = await Release.prepare(kubernetes, 'upgraded');
   await release.run(`helm install assent old/${CHART} --values mine.yaml --set image.tag= --wait`);
   await release.underLoad(async () => {
-    // The first new pod would stop and ask for the trusted networks. The client has a token.
-    const values = 'image.tag=checkout,settings.security.trustedNetworks=none';
     await release.run(
-      `helm upgrade assent ${CHART} --reuse-values --set ${values} --wait --timeout 10m`,
+      `helm upgrade assent ${CHART} --reuse-values --set image.tag=checkout --wait --timeout 10m`,
     );
     await release.settled(3);
     await release.run('kubectl exec assent-0 -- assent upgrade finalize --yes');

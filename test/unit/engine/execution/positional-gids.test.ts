@@ -42,7 +42,7 @@ it('PX1: a gid that is only remembered counts too', () => {
   expect(node.submit(sagaInput('own', 1, AT_POSITION))).toEqual(REJECTED);
 });
 
-it('the gid that the error names resumes the call', () => {
+it('a start under the positional gid itself is a repeat', () => {
   const node = new Replica();
   node.submit(sagaInput('old', 1));
   expect(node.submit(sagaInput('old', 1, AT_POSITION)).kind).toBe('success');
@@ -57,15 +57,10 @@ it('a free position is neither stored nor compared', () => {
   expect(node.submit(sagaInput('own', 1, AT_POSITION)).kind).toBe('success');
 });
 
-it('the error advises no gid whose rollback may have been followed by a restart', () => {
-  const [node, committed] = [new Replica(), new Replica()];
-  node.prepare(bareInput('old', { type: 'tcc' }));
-  node.operate({ kind: 'abort', gid: 'old', type: 'tcc', rollbackReason: '' });
-  committed.submit(sagaInput('old', 1));
-  const [rolledBack, running] = [node, committed].map((one) =>
-    JSON.stringify(one.submit(sagaInput('own', 1, AT_POSITION))),
-  );
-  expect(running).toContain('pass old as the gid');
-  expect(rolledBack).not.toContain('pass old');
-  expect(rolledBack).toContain('let the earlier version of the program finish');
+it('the error advises only letting the earlier program finish', () => {
+  const node = new Replica();
+  node.submit(sagaInput('old', 1));
+  const error = JSON.stringify(node.submit(sagaInput('own', 1, AT_POSITION)));
+  expect(error).toContain('let the earlier version of the program finish');
+  expect(error).not.toMatch(/\bpass\b/);
 });

@@ -7,7 +7,7 @@ import {
   type MembershipRequest,
 } from '../../../../src/engine/members/index.ts';
 import { type ForwardTransport, PeerRpc } from '../../../../src/engine/operations/index.ts';
-import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN } from '../../../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX } from '../../../../src/raft/index.ts';
 import { MemoryCluster } from '../../../support/raft-memory.ts';
 
 const FINALIZE: MembershipRequest = { kind: 'finalize', clusterVersion: CLUSTER_VERSION_MAX };
@@ -22,7 +22,7 @@ class World {
   readonly cluster: MemoryCluster;
   readonly members = new Map<number, Members>();
   readonly rpc = new Map<number, PeerRpc>();
-  /** Nodes of the previous release. */
+  /** Nodes that do not know the newest cluster version. */
   readonly older = new Set<number>();
   /** Nodes that take part in consensus, but whose answers to questions get lost. */
   readonly mute = new Set<number>();
@@ -59,7 +59,7 @@ class World {
         clock: this.cluster.clock,
         electionTimeoutMs: 1_000,
         get clusterVersionMax() {
-          return older.has(nodeId) ? CLUSTER_VERSION_MIN : CLUSTER_VERSION_MAX;
+          return older.has(nodeId) ? CLUSTER_VERSION_MAX - 1 : CLUSTER_VERSION_MAX;
         },
         details: () => this.details.get(nodeId) ?? {},
         addresses: new Map(ids.map((id) => [id, `host${id}:1`])),

@@ -18,7 +18,7 @@ it('the keys of followed payments share their call, and keep all that is their o
   expect(read[0]?.call).toBe(read[1]?.call);
 });
 
-it('any other key is stored as one text, which a node of cluster version 19 reads', () => {
+it('any other key is stored as one text', () => {
   const key = { call: { headers: HEADERS }, generation: 0, sender: 0 };
   expect(packed(key)).toContain(JSON.stringify(key));
 });

@@ -1,5 +1,5 @@
-// 1.0.0-rc.5 knows a wait only by a distant time. Its records must get their reason, and today's
-// records must keep that time, because an rc.5 node may lead again.
+// 1.0.0-rc.5 knows a wait only by a distant time. Its records must get their reason, and keep that
+// reason when they are written again.
 
 import { describe, expect, it } from 'vitest';
 import { packVersioned, unpackVersioned } from '../../../../src/engine/state/format.ts';
@@ -59,12 +59,6 @@ function decoded(fields: Fields) {
   return decodeState({ gid: 'g', type: 'saga' }, packVersioned(1, fields));
 }
 
-/** Drops the fields that were appended since `known` was written, as rc.5's decoder does. */
-function cutTo(known: unknown, value: unknown): unknown {
-  if (!Array.isArray(known) || !Array.isArray(value)) return value;
-  return known.map((field, at) => cutTo(field, value[at]));
-}
-
 describe.each(RECORDS)("rc.5's record that waits for %s", (_what, fields, reason) => {
   it(`has the reason ${reason}`, () => {
     const { waitsFor, parked: parking } = decoded(fields);
@@ -72,9 +66,8 @@ describe.each(RECORDS)("rc.5's record that waits for %s", (_what, fields, reason
     if (parking !== undefined) expect(parking.cause).toBe(reason ?? 'fault');
   });
 
-  it('keeps its times for an rc.5 leader when it is written again', () => {
+  it('is the same after it is written again', () => {
     const bytes = encodeState(decoded(fields));
-    expect(cutTo(fields, unpackVersioned('state', 1, bytes))).toEqual(fields);
     expect(decodeState({ gid: 'g', type: 'saga' }, bytes)).toEqual(decoded(fields));
   });
 });
@@ -85,4 +78,10 @@ it.each([
 ])('a call that rc.5 has parked %s', (_what, row, retryAtMs) => {
   const progress = decoded(record(9, row)).branches[0]!;
   expect([progress.retryAtMs, lastAttempt(progress)?.parkedFor]).toEqual([retryAtMs, 'receipt']);
+});
+
+it('a parked row has a retry time beside its mark, without which 1.0.0-rc.6 would send the call', () => {
+  const bytes = encodeState(decoded(record(TEN_YEARS, WITHOUT_RECEIPT)));
+  const [row] = unpackVersioned('state', 1, bytes)[11] as readonly Fields[];
+  expect([row?.[5], row?.[12]]).toEqual([expect.any(Number), 0]);
 });

@@ -1,14 +1,12 @@
 // Jobs: their admin commands, and the leader's work on them.
 
 import { expect, it } from 'vitest';
-import type { TransactionFilter } from '../../../../src/engine/descriptions/index.ts';
 import { encodeRestorePoint, RESTORE_POINT_KEY } from '../../../../src/engine/state/index.ts';
 import {
   advanceJob,
   JOB_FAILURES,
   type JobSpec,
   jobOf,
-  startCommandFor,
   startJob,
   stopJob,
 } from '../../../../src/features/jobs/commands.ts';
@@ -179,18 +177,3 @@ it.each([
     expect(JOB_FAILURES.newest(node.state)?.message).toContain('branch 03');
   },
 );
-
-it('a filter that the previous release would not apply starts no job before the upgrade is finalized', () => {
-  const filters: TransactionFilter[] = [
-    { statuses: ['aborting'] },
-    { statuses: ['sleeping'] },
-    { failureKind: 'timeout' },
-    { failureText: 'no funds' },
-  ];
-  expect(filters.map((filter) => startCommandFor({ action: 'retry', filter }).since)).toEqual([
-    undefined,
-    20,
-    20,
-    20,
-  ]);
-});

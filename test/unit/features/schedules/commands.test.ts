@@ -354,10 +354,3 @@ describe('a backfill (commands.ts OQ7)', () => {
     expect(stateAt(gaps, 398, 0)).toBe('not_run');
   });
 });
-
-it('a schedule whose runs follow a payment needs the finalized upgrade', () => {
-  const plain = declarationOf();
-  const options = { extensions: { steps: [{ compensateProvider: { follow: {} } }] } };
-  const following = { ...plain, template: { ...plain.template, options } };
-  expect([plain, following].map(declareSchedule.since)).toEqual([undefined, 20]);
-});

@@ -144,7 +144,7 @@ describe('the peer network', () => {
     ['foreignCluster', { clusterId: 'cluster-b' }],
     ['wrongBirthId', { birthId: 'formatted-anew' }],
     ['unknownPeer', { nodeId: 9 }],
-    ['unknownVersion', { clusterVersionMax: 18 }],
+    ['unknownVersion', { clusterVersionMax: 19 }],
   ])('refuses a node by the code %s', async (code, self) => {
     const a = await fixture.open(1);
     introduce(a, 2, { port: 1 });
