@@ -1,5 +1,6 @@
 """A program that test_upgrade.py runs with released SDKs and with today's, also with new fields."""
 
+import inspect
 import sys
 import time
 from dataclasses import dataclass
@@ -9,7 +10,6 @@ from decimal import Decimal
 from pydantic import BaseModel
 
 from assent import ActionResult, Client, RefusalError, Signal
-from assent._client import ClientOptions
 from assent.providers import Stripe
 from assent.workflows import Flow, IdempotencyKey, Worker, step, workflow
 
@@ -69,8 +69,8 @@ def declare(service: str, effects: list[object], *, has_new_fields: bool = False
 if __name__ == "__main__":
     node, service, queue, *gids = sys.argv[1:]
     payout, value = declare(service, [])
-    # Without this option, rc.5 follows dtm's rules.
-    rules = {"defaults": "1.0"} if "defaults" in ClientOptions.__annotations__ else {}
+    # The worker of rc.5 requires this option.
+    rules = {"defaults": "1.0"} if "defaults" in inspect.signature(Client).parameters else {}
     client = Client(node, without_receipts=[service], **rules)
     with client, Worker(client, queue=queue, workflows=[payout]) as worker:
         for gid in gids:
