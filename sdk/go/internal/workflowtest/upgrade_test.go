@@ -27,11 +27,11 @@ const shopFolder = "internal/workflowtest/testdata/shop"
 // One program is built with an earlier SDK and with this one. The first begins workflows, and the second ends them.
 // The test needs the repository's history.
 func TestWorkflowsOfEarlierReleasesFinish(t *testing.T) {
-	node, current := assenttest.Start(t), buildShop(t, "../..", "ported.go", "durable.go")
+	node, current := assenttest.Start(t), buildShop(t, "../..", "ported.go", "durable.go", "never_proven.go")
 	v0204 := buildShop(t, checkOut(t, "a79716fb"), "released.go")
 	rc2 := buildShop(t, checkOut(t, "cfa8fa1d"), "released.go", "durable.go", "unproven.go")
 	rc5 := buildShop(t, checkOut(t, "22ed6440"), "released.go", "durable.go", "unproven.go")
-	rc6 := buildShop(t, checkOut(t, "8c9851eb9"), "ported.go", "durable.go")
+	rc6 := buildShop(t, checkOut(t, "8c9851eb9"), "ported.go", "durable.go", "proven.go")
 	for _, c := range []struct{ release, binary, workflow string }{
 		{"0.20.4", v0204, "order"}, {"1.0.0-rc.2", rc2, "order"}, {"1.0.0-rc.2", rc2, "durableOrder"},
 		{"1.0.0-rc.5", rc5, "order"}, {"1.0.0-rc.5", rc5, "durableOrder"}, {"1.0.0-rc.6", rc6, "durableOrder"},

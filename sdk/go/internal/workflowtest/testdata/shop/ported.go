@@ -14,18 +14,6 @@ import (
 // isHandling is false for a port that has missed a fallback.
 var isHandling = os.Getenv("FORGETS_HANDLED") == ""
 
-// A keyed call needs an outcome, which the earlier programs lack. This one matches no response, so a step on record
-// finishes only under its recorded rule.
-var (
-	neverSeen = assent.OutcomeField{Path: "/state", Success: []any{"never seen"}}
-	outcome   = durable.Outcome(neverSeen)
-)
-
-func proven(refund durable.Compensation) durable.Compensation {
-	refund.Outcome = &neverSeen
-	return refund
-}
-
 type host = durable.Host
 
 var workflows = []durable.Definition{order, parcel}
