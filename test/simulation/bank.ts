@@ -1,12 +1,11 @@
 // A bank: accounts behind dtm's branch barrier, for every pattern that calls branches.
 //
-// Owns: balances, reservations (between a TCC's try and its confirm or cancel), the barrier table, and
+// Owns: balances, reservations (between a TCC's try and its confirm or cancel), and
 // the ledger of every effect. Whether a bank refuses a branch is a function of the seed and the branch,
 // so that whoever asks again is told the same.
-//
-// Source: docs/internals/protocol.md §10.1 (barrier).
 
 import type { BranchCall } from '../../src/engine/targets/index.ts';
+import { Barrier } from '../support/bank.ts';
 import type { Prng } from './prng.ts';
 import { InvariantViolated } from './violation.ts';
 
@@ -44,19 +43,12 @@ export type BranchWork = Pick<BranchCall, 'gid' | 'branchId' | 'op' | 'payload'>
 
 export const OPENING_BALANCE = 1_000_000;
 
-/** The op whose work an op undoes (docs/internals/protocol.md §10.1). */
-const ORIGINS: Readonly<Record<string, string>> = {
-  compensate: 'action',
-  rollback: 'action',
-  cancel: 'try',
-};
-
 export class Bank {
   readonly balances: number[];
   readonly #random: Prng;
   readonly #refuseProbability: number;
   readonly #effect: (entry: LedgerEntry) => void;
-  readonly #barrier = new Set<string>();
+  readonly #barrier = new Barrier();
   readonly #reserved = new Map<string, Set<string>>();
   #receipts = 0;
 
@@ -113,12 +105,7 @@ export class Bank {
 
   /** Insert-ignore into the barrier table; true when the row is new. */
   insert(gid: string, branchId: string, op: string): boolean {
-    const row = `${gid}/${branchId}/${op}`;
-    if (this.#barrier.has(row)) {
-      return false;
-    }
-    this.#barrier.add(row);
-    return true;
+    return this.#barrier.insert(gid, branchId, op);
   }
 
   #act(call: BranchWork): Answer {
@@ -136,7 +123,7 @@ export class Bank {
   }
 
   #undo(call: BranchWork): Answer {
-    if (this.#passes(call)) {
+    if (this.#barrier.passes(call.gid, call.branchId, call.op)) {
       this.#move(call, -1);
     }
     return SUCCESS;
@@ -155,7 +142,7 @@ export class Bank {
 
   /** Confirms or cancels what a try has reserved. */
   #settle(call: BranchWork): Answer {
-    if (!this.#passes(call)) {
+    if (!this.#barrier.passes(call.gid, call.branchId, call.op)) {
       return SUCCESS;
     }
     if (this.#reserved.get(call.gid)?.delete(call.branchId) !== true) {
@@ -166,14 +153,6 @@ export class Bank {
     }
     this.#move(call, call.op === 'confirm' ? 1 : 0);
     return SUCCESS;
-  }
-
-  /** The barrier: false for a repeat, and for undoing what was never done. */
-  #passes({ gid, branchId, op }: BranchWork): boolean {
-    const origin = ORIGINS[op];
-    const originIsNew = origin !== undefined && this.insert(gid, branchId, origin);
-    const isNew = this.insert(gid, branchId, op);
-    return isNew && !originIsNew;
   }
 
   #move({ gid, branchId, op, payload }: BranchWork, times: number): void {

@@ -4,7 +4,9 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
+import { Barrier } from '../../support/bank.ts';
 
+/** The clients record the first phase of every branch that is rolled back as `try`. */
 const UNDOES: Readonly<Record<string, string>> = {
   compensate: 'action',
   cancel: 'try',
@@ -12,7 +14,7 @@ const UNDOES: Readonly<Record<string, string>> = {
 };
 
 export async function startLedger() {
-  const barrier = new Set<string>();
+  const barrier = new Barrier();
   /** By gid: such as `01 action`. What was undone is taken out. */
   const effects = new Map<string, string[]>();
   const calls = new Map<
@@ -21,17 +23,15 @@ export async function startLedger() {
   >();
   const state = { isDown: true };
   const apply = (gid: string, branchId: string, op: string) => {
-    const isFirst = (of: string) =>
-      !barrier.has(`${gid} ${branchId} ${of}`) && !!barrier.add(`${gid} ${branchId} ${of}`);
-    if (!isFirst(op)) return;
-    const done = effects.get(gid) ?? [];
     const origin = UNDOES[op];
-    if (origin === undefined) effects.set(gid, [...done, `${branchId} ${op}`]);
-    else if (!isFirst(origin))
-      effects.set(
-        gid,
-        done.filter((one) => one !== `${branchId} ${origin}`),
-      );
+    if (!barrier.passes(gid, branchId, op, origin)) return;
+    const done = effects.get(gid) ?? [];
+    effects.set(
+      gid,
+      origin === undefined
+        ? [...done, `${branchId} ${op}`]
+        : done.filter((one) => one !== `${branchId} ${origin}`),
+    );
   };
   const serve = async (request: IncomingMessage, response: ServerResponse) => {
     const { pathname, searchParams } = new URL(request.url!, 'http://ledger');

@@ -4,12 +4,10 @@
 // the second. Each branch of a TCC takes it in its try, and gives it in its confirm.
 
 import type { Answer } from '../../../../cluster/demo/bank.ts';
-import { Bank } from '../../../../cluster/demo/bank.ts';
+import { Balances, Barrier } from '../../../support/bank.ts';
 import type { Plan, State } from './model.ts';
 
 export const ACCOUNTS = 40;
-/** So much that no account runs dry: only a plan makes a saga fail. */
-const OPENING_BALANCE = 1_000_000_000;
 
 export interface Transfer {
   readonly plan: Plan;
@@ -22,7 +20,8 @@ const DONE: Answer = { status: 200, body: { dtm_result: 'SUCCESS' } };
 const REFUSED: Answer = { status: 409, body: { dtm_result: 'FAILURE' } };
 
 export class Books {
-  readonly #bank = new Bank(ACCOUNTS, OPENING_BALANCE);
+  readonly #barrier = new Barrier();
+  readonly #balances = new Balances();
   readonly #transfers = new Map<string, Transfer & { readonly calls: Set<string> }>();
   readonly #strangers = new Set<string>();
 
@@ -40,11 +39,11 @@ export class Books {
     const { plan, from, to, amount, calls } = transfer;
     if (op === 'msg') return plan.type === 'msg' && plan.atTimeout === 'deliver' ? DONE : REFUSED;
     const move = (side: 'out' | 'in', isUndo: boolean): Answer => {
-      const path = isUndo ? `${side}Undo?op=compensate` : `${side}?op=action`;
-      const url = new URL(`http://bank/${path}&gid=${gid}&branch_id=${branch}-${side}`);
-      const receiver = plan.type === 'saga' && plan.isRefused ? 'nobody' : to;
-      const account = side === 'out' ? from : receiver;
-      return this.#bank.handle(url, JSON.stringify({ account, amount }));
+      if (side === 'in' && !isUndo && plan.type === 'saga' && plan.isRefused) return REFUSED;
+      const gain = side === 'out' ? -amount : amount;
+      if (this.#barrier.passes(gid, `${branch}-${side}`, isUndo ? 'compensate' : 'action'))
+        this.#balances.add(side === 'out' ? from : to, isUndo ? -gain : gain);
+      return DONE;
     };
     if (op === 'try') return move('out', false);
     calls.add(`${op} ${branch}`);
@@ -58,7 +57,7 @@ export class Books {
   /** What is wrong, if the transactions have ended like this. */
   audit(ends: ReadonlyMap<string, State>): readonly string[] {
     const problems = [...this.#strangers].map((gid) => `${gid} was called, but nobody sent it`);
-    const moved = new Map<string, number>();
+    const moved = new Balances();
     for (const [gid, { plan, from, to, amount, calls }] of this.#transfers) {
       const end = ends.get(gid);
       if (end === undefined) {
@@ -72,14 +71,10 @@ export class Books {
         problems.push(`${gid} is ${end.status} after [${got!}] instead of [${due!}]`);
       if (end.status !== 'succeed') continue;
       const sum = amount * (plan.type === 'tcc' ? end.branches.length : 1);
-      moved.set(from, (moved.get(from) ?? 0) - sum);
-      moved.set(to, (moved.get(to) ?? 0) + sum);
+      moved.add(from, -sum);
+      moved.add(to, sum);
     }
-    for (const [account, held] of Object.entries(this.#bank.ledger().balances)) {
-      const due = OPENING_BALANCE + (moved.get(account) ?? 0);
-      if (held !== due) problems.push(`account ${account} is off by ${held - due}`);
-    }
-    return problems;
+    return [...problems, ...this.#balances.audit(moved)];
   }
 }
 

@@ -11,6 +11,7 @@ import { dirname, join } from 'node:path';
 import { Pool } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ResponseOf } from '../../../../src/contract/index.ts';
+import { Barrier } from '../../../support/bank.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
 import { v1At } from '../../../support/v1.ts';
@@ -26,7 +27,7 @@ const JOB = { id: 'after-outage' };
 
 /** It has a barrier, as every service must: a new leader repeats the calls whose results the old one has not recorded. */
 async function startBank() {
-  const bank = { url: '', isBroken: true, calls: 0, barrier: new Set<string>(), balance: 0 };
+  const bank = { url: '', isBroken: true, calls: 0, barrier: new Barrier(), balance: 0 };
   const server = createServer({ keepAliveTimeout: HANGS_AFTER_MS }, (request, response) => {
     let body = '';
     request.on('data', (more: Buffer) => {
@@ -35,9 +36,9 @@ async function startBank() {
     request.on('end', () => {
       if (!bank.isBroken) {
         const query = new URL(request.url!, bank.url).searchParams;
-        const key = ['gid', 'branch_id', 'op'].map((name) => query.get(name)).join(' ');
-        if (!bank.barrier.has(key)) bank.balance += Number(body);
-        bank.barrier.add(key);
+        const field = (name: string) => String(query.get(name));
+        if (bank.barrier.passes(field('gid'), field('branch_id'), field('op')))
+          bank.balance += Number(body);
         bank.calls += 1;
       }
       response
@@ -178,7 +179,7 @@ it(
     const [killedAtMs] = await Promise.all([killLeader(), terminal.type('txn retry')]);
     const heir = await cluster.leader();
     const v1 = v1At(heir.url);
-    await expect.poll(() => bank.barrier.size, LONG_WAIT).toBeGreaterThanOrEqual(COUNT);
+    await expect.poll(() => bank.barrier.rows.size, LONG_WAIT).toBeGreaterThanOrEqual(COUNT);
     await expect
       .poll(() => v1('GET /v1/overview'), LONG_WAIT)
       .toMatchObject({ unfinished: { count: 0 } });
@@ -197,7 +198,7 @@ it(
         ({ repairs }) => repairs.map(({ seq, jobId }) => [seq, jobId]).join() !== `1,${JOB.id}`,
       ),
     ).toEqual([]);
-    expect([...bank.barrier].sort()).toEqual(GIDS.map((gid) => `${gid} 01 action`).sort());
+    expect([...bank.barrier.rows].sort()).toEqual(GIDS.map((gid) => `${gid} 01 action`).sort());
     expect(bank.balance).toBe((COUNT * (COUNT + 1)) / 2);
     terminal.compare();
   },

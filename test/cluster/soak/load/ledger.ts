@@ -3,6 +3,8 @@
 // A transfer has two legs, a debit and a credit. It is audited when its transaction has ended, and kept for a while
 // longer, so that late calls meet the barrier. Then it is forgotten, which bounds the memory.
 
+import { Balances } from '../../../support/bank.ts';
+
 export const ACCOUNTS = 100;
 
 export interface Leg {
@@ -33,9 +35,9 @@ interface Entry {
 const UNDOING = ['compensate', 'cancel'];
 
 export class Ledger {
-  readonly #balances = Array<number>(ACCOUNTS).fill(0);
+  readonly #balances = new Balances();
   /** What the transfers that have succeeded should have made of the balances. */
-  readonly #expected = Array<number>(ACCOUNTS).fill(0);
+  readonly #expected = new Balances();
   readonly #entries = new Map<string, Entry>();
   /** The oldest first. */
   readonly #ended: { readonly gid: string; readonly end: End; readonly atMs: number }[] = [];
@@ -68,7 +70,7 @@ export class Ledger {
       this.#onProblem(`${gid} got its first ${op} ${branchId} after the status ${entry.end}`);
     ops.add(op);
     const cents = op === 'action' || op === 'confirm' ? leg.cents : 0;
-    this.#balances[leg.account]! += cents - branch.cents;
+    this.#balances.add(leg.account, cents - branch.cents);
     branch.cents = cents;
     return true;
   }
@@ -91,20 +93,17 @@ export class Ledger {
       const calls = [...entry.branches].map(([key, { ops }]) => `${key}: ${[...ops].join(', ')}`);
       this.#onProblem(`${gid} has the status ${end} after [${calls.join('; ')}]`);
     }
-    if (end === 'succeed') for (const leg of entry.legs) this.#expected[leg.account]! += leg.cents;
+    if (end === 'succeed') for (const leg of entry.legs) this.#expected.add(leg.account, leg.cents);
   }
 
   /** Compares every balance, less what open transfers have booked, with the transfers that have succeeded. */
   audit(): void {
-    const balances = [...this.#balances];
+    const balances = new Balances(this.#balances);
     for (const { branches, end } of this.#entries.values()) {
       if (end !== undefined) continue;
-      for (const { leg, cents } of branches.values()) balances[leg.account]! -= cents;
+      for (const { leg, cents } of branches.values()) balances.add(leg.account, -cents);
     }
-    for (const [account, cents] of balances.entries()) {
-      const off = cents - this.#expected[account]!;
-      if (off !== 0) this.#onProblem(`account ${account} is off by ${off}`);
-    }
+    for (const problem of balances.audit(this.#expected)) this.#onProblem(problem);
   }
 
   /** Forgets the transfers that ended before `beforeMs`, and returns their gids. */
