@@ -78,8 +78,8 @@ async function audit(language: Language): Promise<void> {
   }
   const faults = {
     ...stripe.counts,
-    refunds: stripe.refunds.length,
-    transfers: stripe.transfers.length,
+    refunds: stripe.all('refund').length,
+    transfers: stripe.all('transfer').length,
     repeatedRequests: traffic.repeatedRequests,
   };
   const sorted = Object.fromEntries(Object.entries(counts).sort());
@@ -87,7 +87,7 @@ async function audit(language: Language): Promise<void> {
     language,
     rounds: ROUNDS,
     workflows: ends.length,
-    charges: stripe.charges.length,
+    charges: stripe.all('charge').length,
   };
   console.log(JSON.stringify({ ...figures, ...faults, ...sorted }));
   expect(wrongBalances(stripe, ends, await balances())).toEqual([]);
@@ -139,9 +139,9 @@ it('shows progress, pays out at night, and erases the history of a seller', asyn
       60_000,
       async () => (await client.queryStatus(gid)) === 'succeed' || undefined,
     );
-    return stripe.transfers[0];
+    return stripe.all('transfer')[0];
   });
-  expect(stripe.transfers).toMatchObject([{ seller: 'acct_1', cents: 12_000 }]);
+  expect(stripe.all('transfer')).toMatchObject([{ receiver: 'acct_1', cents: 12_000 }]);
   expect((await balances()).get('acct_1')).toBe(0);
   expect(
     await (await fetch(`${office}/sellers/acct_1/history`, { method: 'DELETE' })).json(),
@@ -149,7 +149,7 @@ it('shows progress, pays out at night, and erases the history of a seller', asyn
     blocked: [],
   });
   expect((await send('PUT', paid.path, order)).status).toBe(410);
-  expect(stripe.charges).toHaveLength(1);
+  expect(stripe.all('charge')).toHaveLength(1);
 });
 
 it('finds the wrong balances of a credit without its barrier', async () => {

@@ -42,7 +42,7 @@ export class PaymentOperator {
       const sinceMs = this.#stuckSinceMs.get(key) ?? time.nowMs;
       this.#stuckSinceMs.set(key, sinceMs);
       if (time.nowMs < sinceMs + SETTLE_MS) continue;
-      const record = this.#provider.recordOf(key);
+      const record = this.#provider.answerOf(key);
       const outcome =
         record === undefined ? 'not-done' : record.kind === 'success' ? 'succeeded' : 'refused';
       const { branchId, op } = transaction.definition.branches[row]!;

@@ -1,7 +1,7 @@
-// A payment provider: idempotency keys, which it forgets, and no barrier. It does whatever a new key asks for, so
-// a refund without a charge, or a second charge, reaches the ledger.
+// The payment provider in virtual time. It forgets keys, and tells the simulator's ledger of every payment.
 
 import type { BranchCall } from '../../../src/engine/targets/index.ts';
+import { type Operation, PaymentProvider } from '../../support/payment-provider.ts';
 import type { Answer, LedgerEntry, Movement } from '../bank.ts';
 import type { Prng } from '../prng.ts';
 import { InvariantViolated } from '../violation.ts';
@@ -44,69 +44,67 @@ export type ProviderRequest = Pick<
 const IN_USE: Answer = { kind: 'unknown', detail: 'answered 409, so its outcome is unknown' };
 const NOT_FOUND: Answer = { kind: 'failure', detail: 'no such request' };
 
-export class Provider {
-  readonly stats = { 'provider.replays': 0, 'provider.inUse': 0, 'provider.lookups': 0 };
+export class Provider extends PaymentProvider<Answer> {
   readonly #time: VirtualTime;
   readonly #random: Prng;
   readonly #effect: (entry: LedgerEntry) => void;
-  /** By key. Its records outlast its keys, so lookups and operators can read them. */
-  readonly #records = new Map<
-    string,
-    { answer: Answer; untilMs: number; readonly request: string }
-  >();
-  /** By gid and branch: the id of its charge. */
-  readonly #charges = new Map<string, string>();
+  #lookupCount = 0;
 
   constructor(time: VirtualTime, random: Prng, effect: (entry: LedgerEntry) => void) {
+    super(() => IN_USE);
     this.#time = time;
     this.#random = random;
     this.#effect = effect;
   }
 
-  recordOf(key: string): Answer | undefined {
-    return this.#records.get(key)?.answer;
+  get stats() {
+    return {
+      'provider.replays': this.repeats.replayed,
+      'provider.inUse': this.repeats.inUse,
+      'provider.lookups': this.#lookupCount,
+    };
+  }
+
+  answerOf(key: string): Answer | undefined {
+    const record = this.recordOf(key);
+    return record && (record.reply ?? IN_USE);
   }
 
   /** The time does not count towards the lifetime of the keys that it has now. */
   excuse(hiddenMs: number): void {
-    for (const record of this.#records.values()) record.untilMs += hiddenMs;
+    for (const record of this.keys.values()) record.untilMs += hiddenMs;
   }
 
   async serve(call: ProviderRequest): Promise<Answer> {
     const { gid, branchId, op, url } = call;
     if (call.plainMethod === 'GET') {
-      this.stats['provider.lookups'] += 1;
-      return this.recordOf(url.slice(url.lastIndexOf('/') + 1)) ?? NOT_FOUND;
+      this.#lookupCount += 1;
+      return this.answerOf(url.slice(url.lastIndexOf('/') + 1)) ?? NOT_FOUND;
     }
     const step = `${gid}/${branchId}`;
-    const key = call.headers['Idempotency-Key'];
-    demand(key !== undefined, `${op} of ${step} has no key`);
+    const id = call.headers['Idempotency-Key'] ?? this.misuse(`${op} of ${step} has no key`);
     const body = new TextDecoder().decode(call.payload);
-    const request = `${step} ${url} ${body}`;
-    const known = this.#records.get(key);
-    demand((known?.request ?? request) === request, `one key for ${known?.request} and ${request}`);
-    if (known !== undefined && this.#time.nowMs < known.untilMs) {
-      this.stats[known.answer === IN_USE ? 'provider.inUse' : 'provider.replays'] += 1;
-      return known.answer;
-    }
     const { account, amount, isDeclined, keptMs, charge } = JSON.parse(body) as Payment;
-    const record = { answer: IN_USE, untilMs: this.#time.nowMs + keptMs, request };
-    this.#records.set(key, record);
+    const claim = this.claim(id, `${step} ${url} ${body}`, { nowMs: this.#time.nowMs, keptMs });
+    if ('reply' in claim) return claim.reply;
     const workMs = this.#random.chance(0.2) ? this.#random.between(0, WORK_MS_MAX) : 1;
     await new Promise<void>((done) => this.#time.after(workMs, done));
     const isCharge = url === CHARGES;
-    if (isCharge) this.#charges.set(step, key);
-    else if (charge !== undefined)
-      demand(charge === this.#charges.get(step), `${step} refunds the charge ${charge}`);
-    if (isCharge && isDeclined) record.answer = { kind: 'failure', detail: 'declined' };
-    else {
-      record.answer = { kind: 'success', detail: JSON.stringify({ id: key }) };
-      this.#effect({ gid, branchId, op, account, amount: isCharge ? amount : -amount });
-    }
-    return record.answer;
+    const isChargeOfStep = ({ kind, order }: Operation) => kind === 'charge' && order === step;
+    if (
+      !isCharge &&
+      charge !== undefined &&
+      charge !== this.operations.findLast(isChargeOfStep)?.id
+    )
+      this.misuse(`${step} refunds the charge ${charge}`);
+    const status = isCharge && isDeclined ? 'failed' : 'succeeded';
+    this.add(isCharge ? 'charge' : 'refund', step, { id, cents: amount, status });
+    if (status === 'failed') return claim.finish({ kind: 'failure', detail: 'declined' });
+    this.#effect({ gid, branchId, op, account, amount: isCharge ? amount : -amount });
+    return claim.finish({ kind: 'success', detail: JSON.stringify({ id }) });
   }
-}
 
-function demand(isTrue: boolean, message: string): asserts isTrue {
-  if (!isTrue) throw new InvariantViolated('MONEY', message);
+  protected override misuse(what: string): never {
+    throw new InvariantViolated('MONEY', what);
+  }
 }

@@ -4,6 +4,7 @@
 // It follows: stripe/stripe-node (PaymentIntents, Refunds), and Adyen/adyen-openapi (CheckoutService-v72.json, Webhooks-v1.json).
 
 import type { Prng } from '../../simulation/prng.ts';
+import { type Operation, PaymentProvider } from '../payment-provider.ts';
 import { type SignedWebhook, signedByAdyen, signedByStripe } from './webhooks.ts';
 
 export interface ProviderPorts {
@@ -17,11 +18,7 @@ export interface ProviderPorts {
   note(event: string, order: string): void;
 }
 
-export interface Account {
-  /** Payments less refunds. */
-  paid: number;
-  /** Authorizations that are neither captured nor released. */
-  held: number;
+interface Marks {
   /** The provider has rejected a refund, or has failed something after its success. */
   isTroubled: boolean;
   /** It was asked to cancel or to refund. */
@@ -33,50 +30,55 @@ export interface Reply {
   readonly body: object;
 }
 
-interface Item {
-  readonly id: string;
-  readonly order: string;
-  status: string;
-}
-
 const NOT_FOUND: Reply = { status: 404, body: { error: { code: 'resource_missing' } } };
 
-export class LateProvider {
+const INTENT_STATUSES: Readonly<Record<string, string>> = {
+  pending: 'processing',
+  failed: 'requires_payment_method',
+};
+
+/** As Stripe's object. */
+function show(operation: Operation | undefined): Reply {
+  if (operation === undefined) return NOT_FOUND;
+  const { id, kind, status } = operation;
+  return {
+    status: 200,
+    body: { id, status: kind === 'charge' ? (INTENT_STATUSES[status] ?? status) : status },
+  };
+}
+
+export class LateProvider extends PaymentProvider<Reply> {
   /** Once true, it decides as before, but rejects no refund. */
   acceptsRefunds = false;
   readonly #ports: ProviderPorts;
-  readonly #accounts = new Map<string, Account>();
-  readonly #items = new Map<string, Item>();
-  readonly #replies = new Map<string, Reply>();
+  readonly #marks = new Map<string, Marks>();
   readonly #sent: SignedWebhook[] = [];
   #workCount = 0;
 
   constructor(ports: ProviderPorts) {
+    super((status, code) => ({ status, body: { error: { code } } }));
     this.#ports = ports;
   }
 
   /** Everything is decided, and every webhook is accepted. */
-  get isIdle(): boolean {
+  override get isIdle(): boolean {
     return this.#workCount === 0;
   }
 
-  accountOf(order: string): Account {
-    const account = this.#accounts.get(order) ?? {
-      paid: 0,
-      held: 0,
-      isTroubled: false,
-      isRolledBack: false,
+  accountOf(order: string) {
+    return {
+      paid: this.balanceOf(order),
+      held: this.balanceOf(order, 'held'),
+      ...this.#marksOf(order),
     };
-    this.#accounts.set(order, account);
-    return account;
   }
 
   /** What its support tells an operator about a capture's key. */
   outcomeOf(key: string): { readonly outcome: string; readonly response?: string } {
-    const body = this.#replies.get(key)?.body as { pspReference: string } | undefined;
+    const body = this.recordOf(key)?.reply?.body as { pspReference: string } | undefined;
     if (body === undefined) return { outcome: 'not-done' };
-    const isCaptured = this.#items.get(body.pspReference)?.status === 'captured';
-    return isCaptured
+    const { kind, status } = this.find(body.pspReference) ?? {};
+    return kind === 'capture' && status === 'succeeded'
       ? { outcome: 'succeeded', response: JSON.stringify(body) }
       : { outcome: 'refused' };
   }
@@ -85,12 +87,11 @@ export class LateProvider {
     for (const webhook of this.#sent) this.#deliver(webhook);
   }
 
-  /** A request without a key is a lookup. */
+  /** A request without a key is a lookup. The requests of one key are not compared. */
   serve(path: string, key: string | undefined, body: string): Reply {
-    if (key === undefined) return this.#show(this.#items.get(path.split('/').at(-1)!));
-    const reply = this.#replies.get(key) ?? this.#execute(path, body);
-    this.#replies.set(key, reply);
-    return reply;
+    if (key === undefined) return show(this.find(path.split('/').at(-1)));
+    const claim = this.claim(key, '');
+    return 'reply' in claim ? claim.reply : claim.finish(this.#execute(path, body));
   }
 
   #execute(path: string, body: string): Reply {
@@ -98,35 +99,31 @@ export class LateProvider {
     if (version === 'v72') {
       if (action === undefined)
         return this.#authorize((JSON.parse(body) as { reference: string }).reference);
-      const { order } = this.#items.get(id)!;
+      const { order } = this.find(id)!;
       const pspReference = action === 'captures' ? this.#capture(order) : this.#reverse(order);
       return { status: 201, body: { pspReference, status: 'received' } };
     }
     const fields = new URLSearchParams(body);
-    if (action === 'cancel') return this.#cancel(this.#items.get(id)!);
-    if (path === '/v1/refunds')
-      return this.#refund(this.#items.get(fields.get('payment_intent')!)!);
+    if (action === 'cancel') return this.#cancel(this.find(id)!);
+    if (path === '/v1/refunds') return this.#refund(this.find(fields.get('payment_intent'))!);
     return this.#debit(fields.get('description')!);
   }
 
-  #show(item: Item | undefined): Reply {
-    return item === undefined
-      ? NOT_FOUND
-      : { status: 200, body: { id: item.id, status: item.status } };
+  #marksOf(order: string): Marks {
+    const marks = this.#marks.get(order) ?? { isTroubled: false, isRolledBack: false };
+    this.#marks.set(order, marks);
+    return marks;
   }
 
-  #add(order: string, status: string): Item {
-    const item = { id: `id_${this.#items.size}`, order, status };
-    this.#items.set(item.id, item);
-    return item;
+  #begin(kind: Operation['kind'], order: string): Operation {
+    return this.add(kind, order, { id: `id_${this.operations.length}`, status: 'pending' });
   }
 
   #debit(order: string): Reply {
-    const intent = this.#add(order, 'processing');
+    const intent = this.#begin('charge', order);
     this.#decide('debit', order, 0.2, (isPaid) => {
-      if (intent.status !== 'processing') return;
-      intent.status = isPaid ? 'succeeded' : 'requires_payment_method';
-      this.accountOf(order).paid += Number(isPaid);
+      if (intent.status !== 'pending') return;
+      intent.status = isPaid ? 'succeeded' : 'failed';
       // The lookup must do without it.
       if (this.#ports.random.chance(0.3)) return;
       this.#send(
@@ -136,12 +133,12 @@ export class LateProvider {
         }),
       );
     });
-    return this.#show(intent);
+    return show(intent);
   }
 
-  #cancel(intent: Item): Reply {
-    this.accountOf(intent.order).isRolledBack = true;
-    if (intent.status !== 'processing' || this.#ports.random.chance(0.5))
+  #cancel(intent: Operation): Reply {
+    this.#marksOf(intent.order).isRolledBack = true;
+    if (intent.status !== 'pending' || this.#ports.random.chance(0.5))
       return {
         status: 400,
         body: { error: { type: 'invalid_request_error', code: 'payment_intent_unexpected_state' } },
@@ -149,35 +146,31 @@ export class LateProvider {
     intent.status = 'canceled';
     this.#ports.note('debit.cancelled', intent.order);
     this.#send(signedByStripe('payment_intent.canceled', { id: intent.id }));
-    return this.#show(intent);
+    return show(intent);
   }
 
   /** Unlike Stripe, it pays a refund that it should reject, so that the books show it. */
-  #refund({ order }: Item): Reply {
-    const [refund, account] = [this.#add(order, 'pending'), this.accountOf(order)];
-    account.isRolledBack = true;
+  #refund({ order }: Operation): Reply {
+    const [refund, marks] = [this.#begin('refund', order), this.#marksOf(order)];
+    marks.isRolledBack = true;
     const report = (isPaid: boolean): void => {
       refund.status = isPaid ? 'succeeded' : 'failed';
-      account.isTroubled ||= !isPaid;
+      marks.isTroubled ||= !isPaid;
       this.#send(signedByStripe('refund.updated', { id: refund.id, status: refund.status }));
     };
     this.#decide('refund', order, this.acceptsRefunds ? 0 : 0.25, (isPaid) => {
       report(isPaid);
-      if (!isPaid) return;
-      account.paid -= 1;
-      this.#failLater(order, () => {
-        account.paid += 1;
-        report(false);
-      });
+      if (isPaid) this.#failLater(order, () => report(false));
     });
-    return this.#show(refund);
+    return show(refund);
   }
 
   #authorize(order: string): Reply {
-    const { id } = this.#add(order, '');
+    const authorization = this.#begin('authorization', order);
+    const { id } = authorization;
     const isAtOnce = this.#ports.random.chance(0.6);
     const report = (isHeld: boolean): void => {
-      this.accountOf(order).held += Number(isHeld);
+      authorization.status = isHeld ? 'succeeded' : 'failed';
       this.#send(signedByAdyen('AUTHORISATION', id, isHeld));
     };
     if (isAtOnce) report(true);
@@ -189,18 +182,14 @@ export class LateProvider {
   }
 
   #capture(order: string): string {
-    const [capture, account] = [this.#add(order, ''), this.accountOf(order)];
+    const capture = this.#begin('capture', order);
     const { id } = capture;
     this.#decide('capture', order, 0.3, (isPaid) => {
       this.#send(signedByAdyen('CAPTURE', id, isPaid));
+      capture.status = isPaid ? 'succeeded' : 'failed';
       if (!isPaid) return;
-      capture.status = 'captured';
-      account.held -= 1;
-      account.paid += 1;
       this.#failLater(order, () => {
         capture.status = 'failed';
-        account.paid -= 1;
-        account.held += 1;
         this.#send(signedByAdyen('CAPTURE_FAILED', id));
       });
     });
@@ -208,14 +197,15 @@ export class LateProvider {
   }
 
   #reverse(order: string): string {
-    const [{ id }, account] = [this.#add(order, ''), this.accountOf(order)];
-    account.isRolledBack = true;
+    const [reversal, marks] = [this.#begin('release', order), this.#marksOf(order)];
+    marks.isRolledBack = true;
     this.#decide('reversal', order, this.acceptsRefunds ? 0 : 0.25, (isDone) => {
-      account.isTroubled ||= !isDone;
-      if (isDone) account[account.paid > 0 ? 'paid' : 'held'] -= 1;
-      this.#send(signedByAdyen('CANCEL_OR_REFUND', id, isDone));
+      marks.isTroubled ||= !isDone;
+      if (this.balanceOf(order) > 0) reversal.kind = 'refund';
+      reversal.status = isDone ? 'succeeded' : 'failed';
+      this.#send(signedByAdyen('CANCEL_OR_REFUND', reversal.id, isDone));
     });
-    return id;
+    return reversal.id;
   }
 
   #decide(
@@ -235,7 +225,7 @@ export class LateProvider {
     if (this.acceptsRefunds || this.#ports.random.chance(0.8)) return;
     this.#later(() => {
       this.#ports.note('failedLater', order);
-      this.accountOf(order).isTroubled = true;
+      this.#marksOf(order).isTroubled = true;
       fail();
     });
   }

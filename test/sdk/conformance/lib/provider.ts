@@ -1,27 +1,26 @@
-// A payment provider: it has idempotency keys, and no barrier.
+// The payment provider as a behaviour of a participant.
 
+import { PaymentProvider } from '../../../support/payment-provider.ts';
 import { RESET, type Reply } from './http.ts';
 import { type Behaviour, type Call, json } from './participants.ts';
 
-export class Provider {
+export class Provider extends PaymentProvider<Reply> {
+  constructor() {
+    super((status, error) => json({ error }, status));
+  }
+
   /** The names of the calls that have moved money. The nth has the id `id_n`. */
-  readonly effects: string[] = [];
-  readonly #stored = new Map<string, { readonly request: string; readonly reply: Reply }>();
+  get effects(): readonly string[] {
+    return this.operations.map(({ kind }) => kind);
+  }
 
   /** A call without a key is new work each time. */
-  readonly serve = (call: Call): Reply => {
-    const key = call.headers['idempotency-key'];
-    const request = `${call.method} ${call.target} ${call.text}`;
-    const stored = typeof key === 'string' ? this.#stored.get(key) : undefined;
-    if (stored !== undefined)
-      return stored.request === request
-        ? stored.reply
-        : json({ error: 'the key was used for another request' }, 400);
-    const id = `id_${this.effects.length + 1}`;
-    this.effects.push(call.name);
-    const reply = json({ id });
-    if (typeof key === 'string') this.#stored.set(key, { request, reply });
-    return reply;
+  readonly serve = ({ name, method, target, text, headers }: Call): Reply => {
+    const work = () => json({ id: this.add(name === 'refund' ? name : 'charge', '').id });
+    const key = headers['idempotency-key'];
+    if (key === undefined) return work();
+    const claim = this.claim(key, `${method} ${target} ${text}`);
+    return 'reply' in claim ? claim.reply : claim.finish(work());
   };
 
   /** Does the work, and then behaves like `instead`. */

@@ -1,10 +1,11 @@
 // Compares Stripe's books with the wallets, and with what the API has told its callers.
 
-import type { MockStripe, Movement } from './stripe.ts';
+import type { Operation } from '../../../support/payment-provider.ts';
+import type { MockStripe } from './stripe.ts';
 import { type Ended, SELLERS } from './traffic.ts';
 
-const sum = (movements: readonly Movement[]): number =>
-  movements.reduce((total, { cents }) => total + cents, 0);
+const sum = (operations: readonly Operation[]): number =>
+  operations.reduce((total, { cents }) => total + cents, 0);
 
 /** For each seller, charges less refunds must equal the wallet plus transfers. */
 export function wrongBalances(
@@ -14,9 +15,10 @@ export function wrongBalances(
 ): readonly string[] {
   const sellerOf = new Map(ends.map(({ gid, amounts }) => [gid, amounts[0]?.seller]));
   return SELLERS.flatMap((seller) => {
-    const isOwn = ({ gid }: Movement): boolean => sellerOf.get(gid) === seller;
-    const earned = sum(stripe.charges.filter(isOwn)) - sum(stripe.refunds.filter(isOwn));
-    const paid = sum(stripe.transfers.filter((transfer) => transfer.seller === seller));
+    const isOwn = ({ order }: Operation): boolean => sellerOf.get(order) === seller;
+    const earned =
+      sum(stripe.all('charge').filter(isOwn)) - sum(stripe.all('refund').filter(isOwn));
+    const paid = sum(stripe.all('transfer').filter(({ receiver }) => receiver === seller));
     const wallet = wallets.get(seller) ?? 0;
     if (wallet >= 0 && earned === wallet + paid) return [];
     return [`${seller} has earned ${earned}, but has ${wallet} and was paid ${paid}`];
@@ -25,14 +27,9 @@ export function wrongBalances(
 
 /** Money must have moved once if the API says so, and otherwise not at all. */
 export function wrongReports(stripe: MockStripe, ends: readonly Ended[]): readonly string[] {
-  const movedBy = (gid: string): number => {
-    const isOwn = (movement: Movement): boolean => movement.gid === gid;
-    const sent = [...stripe.charges, ...stripe.transfers];
-    return sum(sent.filter(isOwn)) - sum(stripe.refunds.filter(isOwn));
-  };
   return ends.flatMap((end) => {
     const { kind, gidsAtStripe, amounts, status, effects = [], result, cancellation } = end;
-    const moved = gidsAtStripe.map(movedBy);
+    const moved = gidsAtStripe.map((gid) => stripe.balanceOf(gid));
     const isPaid = moved.map((cents) => cents > 0);
     const hasMoved = isPaid.includes(true);
     const isRight = [

@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import type { Prng } from '../../../simulation/prng.ts';
+import { type Operation, PaymentProvider } from '../../../support/payment-provider.ts';
 
 export const STRIPE_KEY = 'sk_test_marketplace';
 const DECLINES = 0.15;
@@ -20,12 +21,6 @@ const PARAMETERS: Readonly<Record<string, RegExp>> = {
   '/v1/refunds': /^payment_intent$/,
 };
 
-export interface Movement {
-  readonly id: string;
-  readonly gid: string;
-  readonly cents: number;
-}
-
 interface Reply {
   readonly status: number;
   readonly body: object;
@@ -33,20 +28,19 @@ interface Reply {
 
 const failure = (status: number, code: string): Reply => ({ status, body: { error: { code } } });
 
-export class MockStripe {
-  readonly charges: Movement[] = [];
-  readonly refunds: Movement[] = [];
-  readonly transfers: (Movement & { readonly seller: string })[] = [];
-  /** Requests that a correct client never sends. */
-  readonly misuses: string[] = [];
-  readonly counts = { declines: 0, lostRequests: 0, lostResponses: 0, replays: 0 };
+export class MockStripe extends PaymentProvider<Reply> {
+  readonly counts = { declines: 0, lostRequests: 0, lostResponses: 0 };
   /** By gid. A request is held until this has settled. */
   readonly onRequest = new Map<string, () => Promise<unknown>>();
-  readonly #byKey = new Map<string, { readonly request: string; reply?: Reply }>();
   readonly #random: Prng;
 
   constructor(random: Prng) {
+    super(failure);
     this.#random = random;
+  }
+
+  all(kind: Operation['kind']): readonly Operation[] {
+    return this.operations.filter((one) => one.kind === kind);
   }
 
   async listen(): Promise<string> {
@@ -75,39 +69,32 @@ export class MockStripe {
   }
 
   async #once({ url = '', headers }: IncomingMessage, form: URLSearchParams): Promise<Reply> {
-    if (headers.authorization !== `Bearer ${STRIPE_KEY}`) return this.#misuse(401, 'no API key');
-    const key = headers['idempotency-key'];
-    if (typeof key !== 'string') return this.#misuse(400, `${url} has no idempotency key`);
+    if (headers.authorization !== `Bearer ${STRIPE_KEY}`) return this.misuse('no API key');
     form.sort();
-    const request = `${url} ${form.toString()}`;
-    const known = this.#byKey.get(key);
-    if (known !== undefined) {
-      if (known.request !== request) return this.#misuse(400, `${request} reuses a key`);
-      this.counts.replays++;
-      return known.reply ?? failure(409, 'idempotency_key_in_use');
-    }
-    this.#byKey.set(key, { request });
+    const key = headers['idempotency-key'];
+    const claim = this.claim(key, `${url} ${form.toString()}`);
+    if ('reply' in claim) return claim.reply;
     await this.onRequest.get(form.get('metadata[gid]') ?? '')?.();
     await pause(this.#random.exponential(LATENCY_MS));
-    const reply = this.#execute(url, form, key);
-    this.#byKey.set(key, { request, reply });
-    return reply;
+    return claim.finish(this.#execute(url, form, String(key)));
   }
 
   #execute(path: string, form: URLSearchParams, id: string): Reply {
     const known = PARAMETERS[path];
-    if (known === undefined) return this.#misuse(404, `no route ${path}`);
+    if (known === undefined) return this.misuse(`no route ${path}`);
     const unknown = [...form.keys()].find((name) => !known.test(name));
-    if (unknown !== undefined) return this.#misuse(400, `${path} has no parameter ${unknown}`);
+    if (unknown !== undefined) return this.misuse(`${path} has no parameter ${unknown}`);
     if (path === '/v1/refunds') return this.#refund(form.get('payment_intent'));
     const isCharge = path === '/v1/payment_intents';
     if (this.#random.chance(DECLINES)) {
       this.counts.declines++;
       return isCharge ? failure(402, 'card_declined') : failure(400, 'transfers_not_allowed');
     }
-    const made = { id, gid: form.get('metadata[gid]') ?? '', cents: Number(form.get('amount')) };
-    if (isCharge) this.charges.push(made);
-    else this.transfers.push({ ...made, seller: form.get('destination') ?? '' });
+    this.add(isCharge ? 'charge' : 'transfer', form.get('metadata[gid]') ?? '', {
+      id,
+      cents: Number(form.get('amount')),
+      receiver: form.get('destination') ?? '',
+    });
     return {
       status: 200,
       body: { id, ...(isCharge ? { status: 'succeeded' } : { object: 'transfer' }) },
@@ -115,15 +102,10 @@ export class MockStripe {
   }
 
   #refund(intent: string | null): Reply {
-    const charge = this.charges.find(({ id }) => id === intent);
-    if (charge === undefined || this.refunds.includes(charge))
-      return this.#misuse(400, `${intent} cannot be refunded`);
-    this.refunds.push(charge);
-    return { status: 200, body: { id: `re_${charge.id}`, status: 'succeeded' } };
-  }
-
-  #misuse(status: number, what: string): Reply {
-    this.misuses.push(what);
-    return failure(status, 'misuse');
+    const [charge, id] = [this.find(intent), `re_${intent}`];
+    if (charge?.kind !== 'charge' || this.find(id) !== undefined)
+      return this.misuse(`${intent} cannot be refunded`);
+    this.add('refund', charge.order, { id, cents: charge.cents });
+    return { status: 200, body: { id, status: 'succeeded' } };
   }
 }
