@@ -9,7 +9,7 @@ export type Project = ProjectOptions & { readonly name: string };
 /** Only for tests that hang: on a busy machine a test may take many times as long as on a quiet one. */
 export const HANGS_AFTER_MS = 60_000;
 
-/** For real nodes (test/support/chosen-timeouts.ts). */
+/** For real nodes (test/support/node-settings.ts). */
 export const LONG_TIMEOUTS = { ASSENT_TEST_TIMEOUTS: 'long' };
 
 const TAGS = [

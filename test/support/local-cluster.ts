@@ -2,23 +2,13 @@
 // pause, stop, wipe, add. Ports are free ones; nothing is shared with the cluster of cluster/up.sh.
 
 import type { ChildProcess } from 'node:child_process';
-import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CHOSEN_TIMEOUTS } from './chosen-timeouts.ts';
 import { freePorts } from './free-ports.ts';
+import { formatNodes, lastLinesOf, MAIN, spawnNode } from './node-process.ts';
+import { CHOSEN_TIMEOUTS, notSetIn } from './node-settings.ts';
 import { stopProcess } from './processes.ts';
 
 export interface LocalNode {
@@ -55,17 +45,6 @@ export interface NodeReport {
   readonly appliedIndex: number;
 }
 
-function lastLines(node: LocalNode): string {
-  return readFileSync(join(node.directory, 'node.log'), 'utf8').split('\n').slice(-60).join('\n');
-}
-
-/** Without those that the YAML sets, by Assent's name or by dtm's. */
-function timeoutsBeside(yaml: string): Record<string, string> {
-  const isSet = (path: string): boolean =>
-    new RegExp(path.replace(/^\w+\.|Ms$/g, ''), 'i').test(yaml);
-  return Object.fromEntries(Object.entries(CHOSEN_TIMEOUTS).filter(([path]) => !isSet(path)));
-}
-
 async function stopNode(node: LocalNode): Promise<void> {
   const child = node.child;
   node.child = undefined;
@@ -92,7 +71,6 @@ export class LocalCluster {
   /** For `report`, under the strict profile. */
   headers: Readonly<Record<string, string>> = {};
   readonly #options: LocalClusterOptions;
-  readonly #main: string;
   /** Forgotten ones too: they may still run when the cluster is destroyed. */
   readonly #everMade: LocalNode[] = [];
   #nodes: readonly LocalNode[] = [];
@@ -101,29 +79,19 @@ export class LocalCluster {
     .split(' ')
     .filter((flag) => flag !== '');
 
-  private constructor(options: LocalClusterOptions, main: string) {
+  private constructor(options: LocalClusterOptions) {
     this.#options = options;
-    this.#main = main;
   }
 
   static async create(options: LocalClusterOptions): Promise<LocalCluster> {
-    const { main = join(import.meta.dirname, '../../dist/server/main.js') } = options;
-    if (!existsSync(main)) throw new Error(`${main} is missing: run npm run build first`);
-    const cluster = new LocalCluster(options, main);
+    const cluster = new LocalCluster(options);
     const ports = await freePorts(options.nodes * 3);
     const portsOf = (id: number) => ports.slice((id - 1) * 3, id * 3);
     const ids = Array.from({ length: options.nodes }, (_, i) => i + 1);
     const peers = ids.map(
       (id) => `    - { id: ${id}, host: 127.0.0.1, port: ${portsOf(id)[2] ?? 0} }`,
     );
-    const nodes = ids.map((id) => cluster.#make(portsOf(id), { id, peers }));
-    const voters = ids.map((id) => `${id}=${randomBytes(8).toString('hex')}`).join(',');
-    const clusterId = randomBytes(8).toString('hex');
-    await Promise.all(
-      nodes.map((node) =>
-        cluster.#run(node, ['--format', '--cluster-id', clusterId, '--voters', voters]),
-      ),
-    );
+    await formatNodes(ids.map((id) => cluster.#make(portsOf(id), { id, peers })));
     return cluster;
   }
 
@@ -170,7 +138,7 @@ export class LocalCluster {
   /** `flags` are for Node.js, and for this start only. */
   async start(id: number, flags: readonly string[] = []): Promise<void> {
     const node = this.node(id);
-    const child = this.#spawn(node, [], flags);
+    const child = spawnNode(node, { nodeOptions: [...this.#nodeFlags, ...flags] });
     node.child = child;
     const ended = new Promise<never>((_resolve, reject) => {
       child.once('exit', (code, signal) => {
@@ -178,7 +146,7 @@ export class LocalCluster {
         if (node.child !== child) return;
         node.child = undefined;
         const what = `node ${node.id} ended by itself, exit ${String(code ?? signal)}`;
-        if (this.#nodes.includes(node)) console.error(`${what}:\n${lastLines(node)}`);
+        if (this.#nodes.includes(node)) console.error(`${what}:\n${lastLinesOf(node)}`);
         reject(new Error(what));
       });
     });
@@ -257,7 +225,7 @@ export class LocalCluster {
     [httpPort = 0, grpcPort = 0, peerPort = 0]: readonly number[],
     founder?: { readonly id: number; readonly peers: readonly string[] },
   ): LocalNode {
-    const { flushDelayMs, extraConfig = '' } = this.#options;
+    const { flushDelayMs, extraConfig = '', main = MAIN } = this.#options;
     const number = this.#everMade.length + 1;
     const directory = join(this.directory, `node-${number}`);
     mkdirSync(directory);
@@ -277,35 +245,12 @@ export class LocalCluster {
       grpcAddress: `127.0.0.1:${grpcPort}`,
       peerAddress: `127.0.0.1:${peerPort}`,
       directory,
-      main: this.#main,
-      settings: timeoutsBeside(extraConfig),
+      main,
+      settings: notSetIn(extraConfig, CHOSEN_TIMEOUTS),
       child: undefined,
     };
     this.#everMade.push(node);
     this.#nodes = [...this.#nodes, node];
     return node;
-  }
-
-  #spawn(node: LocalNode, args: readonly string[], flags: readonly string[] = []): ChildProcess {
-    const config = [
-      `--config=${join(node.directory, 'node.yaml')}`,
-      ...Object.entries(node.settings).map(([path, value]) => `--${path}=${value}`),
-    ];
-    const log = openSync(join(node.directory, 'node.log'), 'a');
-    const words = [...this.#nodeFlags, ...flags, node.main, ...config, ...args];
-    const child = spawn(process.execPath, words, {
-      stdio: ['ignore', log, log],
-      env: { ...process.env, UV_THREADPOOL_SIZE: process.env['UV_THREADPOOL_SIZE'] ?? '16' },
-    });
-    closeSync(log);
-    return child;
-  }
-
-  async #run(node: LocalNode, args: readonly string[]): Promise<void> {
-    const [code] = (await once(this.#spawn(node, args), 'exit')) as [number | null];
-    if (code !== 0)
-      throw new Error(
-        `node ${node.id} ${args[0] ?? ''}: exit ${String(code)}, see ${node.directory}/node.log`,
-      );
   }
 }

@@ -1,7 +1,6 @@
 // Three real nodes follow payments that their provider decides late, through kills of the leader, cancellations and a
 // restore. The books must equal the provider's, or the difference must be listed.
 
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -9,7 +8,6 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
@@ -17,6 +15,7 @@ import { Audit, type Request } from '../../support/late-payments/audit.ts';
 import { LateProvider } from '../../support/late-payments/provider.ts';
 import { ordersOf, shippingStatusOf, shopAt } from '../../support/late-payments/shop.ts';
 import { LocalCluster, until } from '../../support/local-cluster.ts';
+import { restoreNode } from '../../support/node-process.ts';
 import { insist } from './lib/insist.ts';
 
 const GIDS = ordersOf(96);
@@ -49,15 +48,7 @@ async function restore(cluster: LocalCluster, file: string): Promise<void> {
   for (const id of [2, 3]) cluster.forget(id);
   const node = cluster.node(1);
   delete node.settings['cluster.join'];
-  const config = `--config=${join(node.directory, 'node.yaml')}`;
-  await promisify(execFile)(process.execPath, [
-    node.main,
-    'data',
-    'restore',
-    file,
-    config,
-    '--accept-data-loss',
-  ]);
+  await restoreNode(node, file);
   await cluster.startAll();
 }
 

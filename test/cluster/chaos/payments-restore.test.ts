@@ -1,17 +1,16 @@
 // A real node is backed up while payments are open, goes on, and is killed. The provider forgets some keys, and the
 // backup is restored. What may have been paid under a forgotten key waits for an operator, and nobody pays twice.
 
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient, createWorkflow, UnavailableError } from '../../../src/client/index.ts';
 import { Prng } from '../../simulation/prng.ts';
 import { LocalCluster, type LocalNode, until } from '../../support/local-cluster.ts';
+import { restoreNode } from '../../support/node-process.ts';
 import { ANY_2XX } from '../../support/outcomes.ts';
 import { insist } from './lib/insist.ts';
 import { FlakyProvider } from './lib/provider.ts';
@@ -67,9 +66,7 @@ function settled({ url }: LocalNode): Promise<Summary[]> {
 async function restore(cluster: LocalCluster, file: string): Promise<void> {
   const node = await cluster.wipe(1);
   delete node.settings['cluster.join'];
-  const config = `--config=${join(node.directory, 'node.yaml')}`;
-  const words = [node.main, 'data', 'restore', file, config, '--accept-data-loss'];
-  await promisify(execFile)(process.execPath, words);
+  await restoreNode(node, file);
   await cluster.startAll();
   for (const gid of GIDS)
     expect((await post(node, `/v1/transactions/${gid}/release`)).status).toBe(200);

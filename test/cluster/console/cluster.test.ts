@@ -1,11 +1,8 @@
 // These tests lose data and the majority, so they have a small cluster of their own.
 
-import { execFile } from 'node:child_process';
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { LocalCluster } from '../../support/local-cluster.ts';
+import { restoreNode } from '../../support/node-process.ts';
 import { newAuthority, PemFiles } from '../integration/lib/ca.ts';
 import { button, confirm, confirmAndClose, MARKUP, shows } from './lib/changes.ts';
 import { open, stage } from './lib/harness.ts';
@@ -43,16 +40,7 @@ describe('the page of the cluster', () => {
     const file = await download.path();
 
     await cluster.stop(1);
-    rmSync(join(node.directory, 'data'), { recursive: true });
-    const config = `--config=${join(node.directory, 'node.yaml')}`;
-    await promisify(execFile)(process.execPath, [
-      node.main,
-      'data',
-      'restore',
-      file,
-      config,
-      '--accept-data-loss',
-    ]);
+    await restoreNode(node, file);
     await cluster.start(1);
     await cluster.leader();
     await page.reload();

@@ -1,12 +1,12 @@
 // Transactions that do not begin or go on, although their services are not at fault.
 
-import { rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { it, onTestFinished } from 'vitest';
 import { TOKEN_PREFIX } from '../../../src/server/access/secrets.ts';
-import { run } from '../../cluster/chaos/kernel/commands.ts';
 import { Participant } from '../../cluster/integration/lib/participant.ts';
+import { restoreNode } from '../../support/node-process.ts';
 import { ROOT } from '../../support/pattern-pages.ts';
 import { prelude, Site } from './site.ts';
 
@@ -58,9 +58,7 @@ it('a wrong token, a leader without room for more work, a defect and a restore r
     writeFileSync(file, Buffer.from(await (await fetch(`${url}/v1/backup`)).arrayBuffer()));
     await site.cluster.stop(1);
     site.cluster.node(1).main = main;
-    rmSync(site.data(1), { recursive: true });
-    const config = `--config=${join(directory, 'node.yaml')}`;
-    await run(process.execPath, main, 'data', 'restore', file, config, '--accept-data-loss');
+    await restoreNode(site.cluster.node(1), file);
     await site.cluster.start(1);
   });
 });

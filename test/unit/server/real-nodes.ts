@@ -7,8 +7,13 @@ import { format } from '../../../src/server/cluster/format.ts';
 import type { Config } from '../../../src/server/config/index.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { localReplicas } from '../../../src/server/node/replica.ts';
-import { CHOSEN_TIMEOUTS } from '../../support/chosen-timeouts.ts';
 import { freePorts } from '../../support/free-ports.ts';
+import {
+  CHOSEN_TIMEOUTS,
+  listeningOn,
+  SMALL_LOG,
+  withDefaults,
+} from '../../support/node-settings.ts';
 import { type V1, v1At } from '../../support/v1.ts';
 import { configWith, RecordingLog } from './fakes.ts';
 
@@ -38,14 +43,6 @@ export interface RealCluster {
   readonly close: () => Promise<void>;
 }
 
-const TEST_SETTINGS = {
-  ...CHOSEN_TIMEOUTS,
-  'listen.host': '127.0.0.1',
-  'log.segmentBytes': '8MiB',
-  'log.ballastBytes': '0',
-  'log.freeSpaceFloorBytes': '0',
-};
-
 const PAUSE_MS = 5;
 
 /** Waits until `condition` holds; the time only bounds a failure. */
@@ -62,7 +59,8 @@ async function reply(response: Response) {
   return { status: response.status, text: await response.text() };
 }
 
-function realNode(flags: Flags): RealNode {
+function realNode(own: Flags): RealNode {
+  const flags = withDefaults({ ...CHOSEN_TIMEOUTS, ...SMALL_LOG, ...own });
   const config = configWith(flags);
   const logger = new RecordingLog((): number => node.nodeId);
   const fatals: Error[] = [];
@@ -119,13 +117,10 @@ export async function startCluster(
   const peers = ids.map((id, position) => `${id}=${peerHost}:${peerPort(position)}`).join(',');
   const nodes = ids.map((id, position) =>
     realNode({
-      ...TEST_SETTINGS,
       'node.id': String(id),
       'node.dataDir': join(directory, String(id)),
       'cluster.peers': peers,
-      'listen.httpPort': String(ports[3 * position]),
-      'listen.grpcPort': String(ports[3 * position + 1]),
-      'listen.peerPort': String(peerPort(position)),
+      ...listeningOn(ports.slice(3 * position)),
       ...flags,
     }),
   );
@@ -153,13 +148,10 @@ export async function startCluster(
       return leader;
     },
     startAnother: async (more, former) => {
-      const [http, grpc, peer] = await freePorts(3);
+      const own = await freePorts(3);
       const another = realNode({
-        ...TEST_SETTINGS,
-        'node.dataDir': join(directory, `at-${String(http)}`),
-        'listen.httpPort': String(http),
-        'listen.grpcPort': String(grpc),
-        'listen.peerPort': String(peer),
+        'node.dataDir': join(directory, `at-${String(own[0])}`),
+        ...listeningOn(own),
         ...flags,
         ...former?.flags,
         ...more,

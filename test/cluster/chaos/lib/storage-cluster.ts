@@ -1,18 +1,13 @@
 // A cluster of real processes whose disks can be hurt: full, flipped, cut, wiped.
 //
-// Owns: running nodes under a supervisor that restarts them on exit 75, as cluster/start.sh does;
-// small disks (tmpfs) under a node's data; sagas, and the comparison of what every node says of them.
-// Does not own: formatting, ports and signals (test/support/local-cluster.ts).
+// Owns: small disks (tmpfs) under a node's data; sagas, and the comparison of what every node says of them.
+// Does not own: the processes and their supervisor (test/support/node-process.ts).
 
-import type { ChildProcess } from 'node:child_process';
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import {
-  closeSync,
   cpSync,
   mkdirSync,
   mkdtempSync,
-  openSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -22,9 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { LocalNode } from '../../../support/local-cluster.ts';
 import { LocalCluster, until } from '../../../support/local-cluster.ts';
-
-export const MAIN = join(import.meta.dirname, '../../../../dist/server/main.js');
-const RESTART_DELAY_MS = 200;
+import { Supervised } from '../../../support/node-process.ts';
 
 export const SMALL_FILES = [
   'log: { segmentBytes: 1048576, ballastBytes: 0, freeSpaceFloorBytes: 4194304 }',
@@ -76,66 +69,6 @@ export function canMount(): boolean {
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
-}
-
-type Place = Pick<LocalNode, 'directory' | 'child'>;
-
-/** A node process that is started again whenever it ends with 75. */
-export class Supervised {
-  readonly node: Place;
-  readonly exits: (number | string)[] = [];
-  readonly ended: Promise<number | string>;
-  #stopping = false;
-  #wake: () => void = () => undefined;
-
-  /** `launcher` stands before the command of the node, and must replace itself with it. */
-  constructor(node: Place, launcher: readonly string[] = [], main = MAIN) {
-    this.node = node;
-    this.ended = this.#run([...launcher, process.execPath, main]);
-  }
-
-  /** Ends the process and the supervision. */
-  async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    this.#stopping = true;
-    this.#wake();
-    this.node.child?.kill('SIGCONT');
-    this.node.child?.kill(signal);
-    await this.ended;
-  }
-
-  async #run(command: readonly string[]): Promise<number | string> {
-    for (;;) {
-      const child = spawnNode(this.node, command);
-      this.node.child = child;
-      const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
-      this.node.child = undefined;
-      const end = code ?? signal ?? 'unknown';
-      this.exits.push(end);
-      if (end !== 75 || !(await this.#mayRestart())) return end;
-    }
-  }
-
-  /** After the pause: whether the supervision still goes on. */
-  async #mayRestart(): Promise<boolean> {
-    if (!this.#stopping) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-        setTimeout(resolve, RESTART_DELAY_MS);
-      });
-    }
-    return !this.#stopping;
-  }
-}
-
-function spawnNode(node: Place, command: readonly string[]): ChildProcess {
-  const log = openSync(join(node.directory, 'node.log'), 'a');
-  const [program = '', ...args] = command;
-  const child = spawn(program, [...args, '--config', join(node.directory, 'node.yaml')], {
-    stdio: ['ignore', log, log],
-    env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
-  });
-  closeSync(log);
-  return child;
 }
 
 export class StorageCluster {

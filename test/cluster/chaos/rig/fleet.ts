@@ -1,9 +1,9 @@
 // The machines of a run: those of the cluster, and one to spare for changes of its members.
 
-import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
+import { formatNodes } from '../../../support/node-process.ts';
 import { Disk } from '../kernel/disk.ts';
 import type { Network } from '../kernel/network.ts';
 import { Machine } from './machine.ts';
@@ -45,11 +45,9 @@ export class Fleet {
     }
     this.members = this.machines.slice(0, nodes);
     for (const [i, machine] of this.members.entries()) machine.id = i + 1;
-    const newId = () => randomBytes(8).toString('hex');
     const peers = this.members.map(({ id, peerAddress }) => `${id}=${peerAddress}`).join();
-    const voters = this.members.map(({ id }) => `${id}=${newId()}`).join();
-    const clusterId = newId();
-    await together(this.members.map((machine) => machine.format(peers, clusterId, voters)));
+    for (const machine of this.members) machine.configureAmong(peers);
+    await formatNodes(this.members);
     for (const machine of this.members) machine.start();
     await this.whole();
   }

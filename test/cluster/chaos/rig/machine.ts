@@ -6,11 +6,11 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { request } from 'undici';
 import { freePorts } from '../../../support/free-ports.ts';
+import { Supervised } from '../../../support/node-process.ts';
 import { run } from '../kernel/commands.ts';
 import type { Disk } from '../kernel/disk.ts';
 import type { Host } from '../kernel/network.ts';
 import type { Answer, NodeView } from '../lib/storage-cluster.ts';
-import { MAIN, Supervised } from '../lib/storage-cluster.ts';
 
 export const FLOOR_BYTES = 16 * 1024 * 1024;
 
@@ -69,10 +69,9 @@ export class Machine {
     return new Machine(parts, await freePorts(3));
   }
 
-  async format(peers: string, clusterId: string, voters: string): Promise<void> {
-    const file = this.#configure({ id: this.id }, { peers });
-    const node = ['env', 'UV_THREADPOOL_SIZE=16', process.execPath, MAIN, '--config', file];
-    await run(...node, '--format', '--cluster-id', clusterId, '--voters', voters);
+  /** It can then be formatted as one of these first members. */
+  configureAmong(peers: string): void {
+    this.#configure({ id: this.id }, { peers });
   }
 
   /** At its next start it waits to be admitted. */
@@ -83,10 +82,7 @@ export class Machine {
   }
 
   start(): void {
-    this.#process = new Supervised(
-      { directory: this.directory, child: undefined },
-      this.host.launcher,
-    );
+    this.#process = new Supervised({ directory: this.directory }, this.host.launcher);
   }
 
   /** Undefined while no node runs here. */
@@ -135,7 +131,7 @@ export class Machine {
     return { status: Number(printed.slice(-3)), text: printed.slice(0, -3) };
   }
 
-  #configure(node: object, cluster: object): string {
+  #configure(node: object, cluster: object): void {
     const { address } = this.host;
     const listen = {
       host: address === '127.0.0.1' ? address : '0.0.0.0',
@@ -150,8 +146,6 @@ export class Machine {
       cluster: { ...cluster, secret: SECRET },
       listen,
     };
-    const file = join(this.directory, 'node.yaml');
-    writeFileSync(file, JSON.stringify(settings, undefined, 2));
-    return file;
+    writeFileSync(join(this.directory, 'node.yaml'), JSON.stringify(settings, undefined, 2));
   }
 }

@@ -1,13 +1,12 @@
 // Nodes that stop, start and are asked how they are.
 
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect as connectHttp2, type IncomingHttpHeaders } from 'node:http2';
 import { connect } from 'node:net';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { grpcMethods } from '../../../support/dtm-grpc.ts';
 import { LocalCluster, until } from '../../../support/local-cluster.ts';
+import { spawnNode } from '../../../support/node-process.ts';
 import {
   failureText,
   freshGid,
@@ -92,23 +91,13 @@ describe('health, metrics and the node itself', () => {
 
 it('a node that may open too few files for its settings says so when it starts', async () => {
   const cluster = await LocalCluster.create({ nodes: 1 });
-  const main = join(import.meta.dirname, '../../../../dist/server/main.js');
-  const config = join(cluster.nodes[0]?.directory ?? '', 'node.yaml');
-  const words = [
-    '-c',
-    'ulimit -n 5000; exec "$0" "$@"',
-    process.execPath,
-    main,
-    '--config',
-    config,
-  ];
-  const child = spawn('sh', words, {
-    env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
+  const child = spawnNode(cluster.node(1), {
+    wrap: (command) => ['sh', '-c', 'ulimit -n 5000; exec "$0" "$@"', ...command],
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   const exited = once(child, 'exit');
   let log = '';
-  child.stderr.on('data', (text: Buffer) => {
+  child.stderr?.on('data', (text: Buffer) => {
     log += text.toString();
   });
   try {

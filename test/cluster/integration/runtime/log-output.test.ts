@@ -5,9 +5,10 @@ import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import { type OwnProcess, startOwnProcess, temporaryFolder } from '../lib/own-process.ts';
+import type { DevProcess } from '../../../support/dev-process.ts';
+import { startOwnProcess, temporaryFolder } from '../lib/own-process.ts';
 
-const flags = ['--logging.level=debug'];
+const words = ['--logging.level=debug'];
 
 function opened(path: string, mode: string): number {
   const descriptor = openSync(path, mode);
@@ -22,7 +23,7 @@ function namedPipe(): string {
 }
 
 /** Each saga is several lines at this level. */
-async function serveUntilLinesAreDropped({ url }: OwnProcess): Promise<void> {
+async function serveUntilLinesAreDropped({ url }: DevProcess): Promise<void> {
   const submit = async (gid: string): Promise<number> => {
     const steps = [{ action: '', compensate: '' }];
     const saga = { gid, trans_type: 'saga', wait_result: true, steps, payloads: [''] };
@@ -40,13 +41,13 @@ async function serveUntilLinesAreDropped({ url }: OwnProcess): Promise<void> {
   throw new Error('no line was dropped');
 }
 
-it.each<[string, () => StdioOptions, ((node: OwnProcess) => void)?]>([
+it.each<[string, () => StdioOptions, ((node: DevProcess) => void)?]>([
   ['a pipe that is not read', () => ['ignore', 'ignore', opened(namedPipe(), 'r+')]],
   ['a socket that is not read', () => ['ignore', 'ignore', 'pipe']],
   ['a closed socket', () => ['ignore', 'ignore', 'pipe'], ({ child }) => child.stderr?.destroy()],
   ['a full disk', () => ['ignore', opened('/dev/full', 'w'), opened('/dev/full', 'w')]],
 ])('with %s as stderr, a node serves, counts, and stops', async (_what, stdio, then) => {
-  const node = await startOwnProcess({ stdio: stdio(), flags });
+  const node = await startOwnProcess({ stdio: stdio(), words });
   then?.(node);
   await serveUntilLinesAreDropped(node);
   node.child.kill('SIGTERM');
@@ -58,7 +59,7 @@ it('with a terminal that is not read, a node serves and counts', async () => {
   const pidFile = join(temporaryFolder(), 'pid');
   const node = await startOwnProcess({
     stdio: ['pipe', 'pipe', 'ignore'],
-    flags,
+    words,
     wrap: (command) => [
       'script',
       '-qec',
@@ -97,7 +98,7 @@ it('and into a file on another file system than the data', async () => {
   const file = join(temporaryFolder('/dev/shm'), 'log');
   const node = await startOwnProcess({
     stdio: 'ignore',
-    flags: [`--logging.outputs=${file}`],
+    words: [`--logging.outputs=${file}`],
     nodeOptions: preloaded(THROWS),
   });
   node.child.kill('SIGUSR2');
@@ -114,7 +115,7 @@ it('with a file whose file system hangs, a node serves, counts, and ends', async
         : writeSync(descriptor, ...rest);`;
   const node = await startOwnProcess({
     stdio: 'ignore',
-    flags: [...flags, `--logging.outputs=${join(temporaryFolder('/dev/shm'), 'log')}`],
+    words: [...words, `--logging.outputs=${join(temporaryFolder('/dev/shm'), 'log')}`],
     nodeOptions: preloaded(hangs),
   });
   await serveUntilLinesAreDropped(node);

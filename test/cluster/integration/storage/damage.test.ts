@@ -6,6 +6,7 @@ import { basename, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { NodeFiles, openLog } from '../../../../src/engine/log/index.ts';
 import { LocalCluster, type LocalNode } from '../../../support/local-cluster.ts';
+import { runNode } from '../../../support/node-process.ts';
 import { REAL_CLOCK } from '../../../support/real-clock.ts';
 import { v1At } from '../../../support/v1.ts';
 import { SMALL_FILES } from '../../chaos/lib/storage-cluster.ts';
@@ -34,17 +35,8 @@ async function metric({ url }: LocalNode, name: string): Promise<number> {
   return Number(new RegExp(`^assent_${name} (.+)$`, 'm').exec(text)?.[1]);
 }
 
-/** Runs the program with the node's settings until it ends. */
-function run(node: LocalNode, words: readonly string[], user?: number) {
-  const config = `--config=${join(node.directory, 'node.yaml')}`;
-  const { status, stdout, stderr } = spawnSync(process.execPath, [node.main, ...words, config], {
-    env: { ...process.env, UV_THREADPOOL_SIZE: '16' },
-    encoding: 'utf8',
-    timeout: 60_000,
-    ...(user !== undefined && { uid: user, gid: user }),
-  });
-  return { code: status, text: stdout + stderr };
-}
+const run = (node: LocalNode, words: readonly string[], user?: number) =>
+  runNode(node, { words, timeout: 60_000, uid: user, gid: user });
 
 /** With a compacted log, as after a while in production, finished sagas in files, and an open TCC. */
 async function filled(nodes: number) {
@@ -180,8 +172,11 @@ describe('a single node', SLOW, () => {
     fs.renameSync(dataOf(node), old);
     const recover = ['data', 'recover', old, '--accept-data-loss'];
     const loss = `Up to ${GIDS.length - readable.length} finished transactions`;
-    expect(run(node, recover)).toEqual({ code: 65, text: expect.stringContaining(loss) as string });
-    expect(run(node, [...recover, '--accept-damage']).code).toBe(0);
+    expect(await run(node, recover)).toEqual({
+      code: 65,
+      text: expect.stringContaining(loss) as string,
+    });
+    expect((await run(node, [...recover, '--accept-damage'])).code).toBe(0);
     await cluster.start(1);
     await expect.poll(async () => (await client.get('query?gid=open')).status).toBe(200);
     const kept = [];
@@ -205,11 +200,11 @@ describe('a single node', SLOW, () => {
       text: expect.stringContaining('no other node to rebuild it from') as string,
     };
     fs.renameSync(current, `${current}.away`);
-    expect(run(node, [])).toEqual(refusal);
+    expect(await run(node, [])).toEqual(refusal);
     fs.renameSync(`${current}.away`, current);
     fs.writeFileSync(join(dataOf(node), 'rebuild-state'), '');
     flipBit(table!, 2_000);
-    expect(run(node, [])).toEqual(refusal);
+    expect(await run(node, [])).toEqual(refusal);
     // As if the read that left the mark had been wrong.
     flipBit(table!, 2_000);
     await cluster.startAll();
@@ -243,7 +238,13 @@ describe('a single node', SLOW, () => {
 
     const old = join(node.directory, 'old');
     fs.renameSync(directory, old);
-    const recovery = run(node, ['data', 'recover', old, '--accept-data-loss', '--accept-damage']);
+    const recovery = await run(node, [
+      'data',
+      'recover',
+      old,
+      '--accept-data-loss',
+      '--accept-damage',
+    ]);
     expect(recovery).toEqual({
       code: 0,
       text: expect.stringContaining('set this state and its log aside') as string,
@@ -268,7 +269,7 @@ describe('a single node', SLOW, () => {
         spawnSync('chown', ['-R', `${NOBODY}:${NOBODY}`, cluster.directory]);
         fs.chownSync(path, 0, 0);
         fs.chmodSync(path, 0o700);
-        const { code, text } = run(node, [], NOBODY);
+        const { code, text } = await run(node, [], NOBODY);
         expect({ code, text }).toEqual({
           code: 65,
           text: expect.stringMatching(`EACCES.*${path}`) as string,
@@ -286,7 +287,7 @@ describe('a single node', SLOW, () => {
     const node = cluster.node(1);
     fs.rmSync(dataOf(node), { recursive: true });
     fs.writeFileSync(dataOf(node), '');
-    expect(run(node, [])).toEqual({
+    expect(await run(node, [])).toEqual({
       code: 65,
       text: expect.stringContaining(dataOf(node)) as string,
     });

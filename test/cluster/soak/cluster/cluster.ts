@@ -4,6 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { formatNodes } from '../../../support/node-process.ts';
 import { together, type Waiter } from '../../chaos/rig/timeouts.ts';
 import { Links } from './links.ts';
 import { type Leak, SoakNode } from './node.ts';
@@ -31,18 +32,11 @@ export class Cluster {
 
   async start(retentionMs: number): Promise<void> {
     const { previous } = this.#site.programs;
-    const newId = (): string => randomBytes(8).toString('hex');
-    const voters = this.nodes.map(({ id }) => `${id}=${newId()}`).join();
-    const format = ['--format', '--cluster-id', newId(), '--voters', voters];
     const secret = randomBytes(32).toString('hex');
     mkdirSync(this.backupDirectory);
     for (const node of this.nodes) await this.#configure(node, secret, retentionMs);
-    await together(
-      this.nodes.map(async (node) => {
-        await this.#site.assentNode(['--config', node.configFile, ...format], previous);
-        node.start(previous);
-      }),
-    );
+    await formatNodes(this.nodes.map(({ id, directory }) => ({ id, directory, main: previous })));
+    for (const node of this.nodes) node.start(previous);
     await this.healthy();
   }
 

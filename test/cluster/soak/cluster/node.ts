@@ -11,9 +11,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { EndpointName, InputOf, ResponseOf } from '../../../../src/contract/index.ts';
+import { Supervised } from '../../../support/node-process.ts';
 import { residentMiB } from '../../../support/processes.ts';
 import { v1At } from '../../../support/v1.ts';
-import { Supervised } from '../../chaos/lib/storage-cluster.ts';
 import type { Waiter } from '../../chaos/rig/timeouts.ts';
 import type { NodeSample } from '../trends/samples.ts';
 import { LAUNCHER, PORTS, type Site } from './site.ts';
@@ -79,8 +79,11 @@ export class SoakNode {
       // Not in the file, which the previous release reads too.
       ...(main === this.#site.programs.current ? [`ASSENT_RETENTION__VACUUM_MS=${VACUUM_MS}`] : []),
     ];
-    const place = { directory: this.directory, child: undefined };
-    this.#process = new Supervised(place, [...LAUNCHER, 'env', ...environment], main);
+    this.#process = new Supervised({ directory: this.directory, main }, [
+      ...LAUNCHER,
+      'env',
+      ...environment,
+    ]);
   }
 
   get pid(): number | undefined {

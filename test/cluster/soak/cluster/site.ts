@@ -69,8 +69,8 @@ export class Site {
     return this.#run(this.programs.cli, [...words, '--cluster-dir', this.path()]);
   }
 
-  assentNode(words: readonly string[], main = this.programs.current): Promise<string> {
-    return this.#run(main, words);
+  assentNode(words: readonly string[]): Promise<string> {
+    return this.#run(this.programs.current, words);
   }
 
   async #run(main: string, words: readonly string[]): Promise<string> {

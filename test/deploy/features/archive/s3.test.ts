@@ -1,6 +1,5 @@
 // The archive and scheduled backups against a real MinIO, with processes that are killed at the worst moments.
 
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -8,6 +7,7 @@ import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Bucket } from '../../../../src/features/archive/s3.ts';
 import { LocalCluster, type LocalNode, until } from '../../../support/local-cluster.ts';
+import { restoreNode } from '../../../support/node-process.ts';
 import { v1At } from '../../../support/v1.ts';
 import { linesOf, quickSaga, TWO_DAYS_MS } from '../../../unit/features/archive/helpers.ts';
 import { configWith, testEgress } from '../../../unit/server/fakes.ts';
@@ -184,20 +184,9 @@ describe('a cluster', () => {
 
     const restored = await cluster.makeWaiting();
     restored.settings['cluster.join'] = 'false';
-    const { main, directory, id, url } = restored;
+    const { directory, id, url } = restored;
     writeFileSync(`${directory}/file`, await store.read(whole));
-    execFileSync(
-      process.execPath,
-      [
-        main,
-        'data',
-        'restore',
-        `${directory}/file`,
-        '--accept-data-loss',
-        `--config=${directory}/node.yaml`,
-      ],
-      { stdio: 'pipe' },
-    );
+    await restoreNode(restored, `${directory}/file`);
     await cluster.start(id);
     await expect.poll(() => gidsAt(restored), LONG_WAIT).toEqual(gids);
     expect(await v1At(url)('GET /v1/backup/status')).toMatchObject({ hold: 'quarantine' });

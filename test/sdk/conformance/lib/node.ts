@@ -1,12 +1,9 @@
 // A real node, and what the suite asks it behind the SDK's back.
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../../support/free-ports.ts';
+import { type DevProcess, startDevProcess } from '../../../support/dev-process.ts';
 import { exchange, post } from './http.ts';
-import { ROOT } from './sdks.ts';
 
 export interface TransactionRecord {
   readonly status: string;
@@ -20,53 +17,22 @@ interface Explanation {
 
 export class DevNode {
   readonly origin: string;
-  readonly #args: readonly string[];
-  #child!: ChildProcess;
+  #process: DevProcess;
 
-  private constructor(args: readonly string[], origin: string) {
-    this.#args = args;
-    this.origin = origin;
+  private constructor(started: DevProcess) {
+    this.#process = started;
+    this.origin = started.url;
   }
 
   static async start(folder: string, flags: readonly string[]): Promise<DevNode> {
-    const [http = 0, grpc = 0, peer = 0] = await freePorts(3);
-    const args = [
-      join(ROOT, 'dist/server/assent-node.cjs'),
-      '--dev',
-      `--node.dataDir=${mkdtempSync(join(folder, 'node-'))}`,
-      `--listen.httpPort=${http}`,
-      `--listen.grpcPort=${grpc}`,
-      `--listen.peerPort=${peer}`,
-      // A busy machine must not make the node repeat a call.
-      '--transactions.requestTimeoutMs=30000',
-      ...flags,
-    ];
-    const node = new DevNode(args, `http://127.0.0.1:${http}`);
-    await node.#spawn();
-    return node;
+    // A busy machine must not make the node repeat a call.
+    const words = ['--transactions.requestTimeoutMs=30000', ...flags];
+    return new DevNode(await startDevProcess(mkdtempSync(join(folder, 'node-')), { words }));
   }
 
   /** Kills the node, and starts it again with its data and its ports. */
   async restart(): Promise<void> {
-    await this.stop();
-    await this.#spawn();
-  }
-
-  async #spawn(): Promise<void> {
-    const child = spawn(process.execPath, this.#args, { stdio: ['ignore', 'pipe', 'pipe'] });
-    this.#child = child;
-    let output = '';
-    await new Promise<void>((resolve, reject) => {
-      const read = (chunk: Buffer): void => {
-        output += chunk.toString();
-        if (output.includes('is ready')) resolve();
-      };
-      child.stdout.on('data', read);
-      child.stderr.on('data', read);
-      child.once('close', () =>
-        reject(new Error(`the node did not start. Has "npm run build" run?\n${output}`)),
-      );
-    });
+    this.#process = await this.#process.restart();
   }
 
   async query(gid: string): Promise<TransactionRecord | undefined> {
@@ -98,10 +64,7 @@ export class DevNode {
     if (status !== 200) throw new Error(`time was not skipped: ${status} ${body}`);
   }
 
-  async stop(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const exited = once(this.#child, 'exit');
-    this.#child.kill('SIGKILL');
-    await exited;
+  stop(): Promise<void> {
+    return this.#process.kill();
   }
 }

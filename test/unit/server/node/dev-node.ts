@@ -13,6 +13,7 @@ import { devDefaults, prepareDevData } from '../../../../src/server/node/dev.ts'
 import { Node } from '../../../../src/server/node/node.ts';
 import { localReplicas } from '../../../../src/server/node/replica.ts';
 import { freePorts } from '../../../support/free-ports.ts';
+import { listeningOn, SMALL_LOG, withDefaults } from '../../../support/node-settings.ts';
 import { RecordingLog } from '../fakes.ts';
 
 export function nodeWith(config: Config, skipsTime: boolean): Node {
@@ -36,26 +37,21 @@ export function nodeWith(config: Config, skipsTime: boolean): Node {
 export async function startDevNode(skipsTime: boolean, more: Record<string, string> = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'assent-dev-node-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  const [http, grpc, peer] = await freePorts(3);
-  const flags = new Map(
-    Object.entries({
-      'node.dataDir': join(folder, 'data'),
-      'log.segmentBytes': '8MiB',
-      'log.ballastBytes': '0',
-      'log.freeSpaceFloorBytes': '0',
-      'listen.httpPort': String(http),
-      'listen.grpcPort': String(grpc),
-      'listen.peerPort': String(peer),
-      ...more,
-    }),
-  );
+  const ports = await freePorts(3);
+  const own = {
+    'node.dataDir': join(folder, 'data'),
+    ...SMALL_LOG,
+    ...listeningOn(ports),
+    ...more,
+  };
+  const flags = new Map(Object.entries(withDefaults(own)));
   const defaults = devDefaults({ skipsTime });
   const { config } = loadConfig({ file: undefined, environment: {}, flags, defaults });
   await prepareDevData(config, { skipsTime });
   const node = nodeWith(config, skipsTime);
   await node.start();
   await expect.poll(() => node.isReady).toBe(true);
-  const url = `http://127.0.0.1:${http}`;
+  const url = `http://127.0.0.1:${ports[0]}`;
   /** A GET, or with a body a POST. */
   const ask = async (path: string, json?: unknown) => {
     const post = { method: 'POST', headers: { 'content-type': 'application/json' } };
