@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { LEAKS } from './cluster/node.ts';
-import { copyPrograms } from './cluster/programs.ts';
+import { buildPrograms } from './cluster/programs.ts';
 import { Site } from './cluster/site.ts';
 import { retentionMsOf, type SoakOptions, SoakRun, TREND_MINUTES_MIN } from './soak-run.ts';
 import { readRecording } from './trends/samples.ts';
@@ -62,7 +62,7 @@ function judge(directory: string): boolean {
 async function soak(options: SoakOptions): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'assent-soak-'));
   console.log(`soaking for ${options.minutes} minutes with seed ${options.seed} in ${directory}`);
-  const programs = await copyPrograms(join(directory, 'programs'), retentionMsOf(options));
+  const programs = await buildPrograms(join(directory, 'programs'), retentionMsOf(options));
   const run = new SoakRun(options, new Site(directory, programs));
   for (const signal of ['SIGINT', 'SIGTERM'])
     process.on(signal, () => run.fail(`ended by ${signal}`));
