@@ -60,7 +60,6 @@ function recordingBarrier() {
   const inserted: unknown[] = [];
   const query = (_sql: string, values: unknown[]) => inserted.push(...values);
   const barrier = {
-    name: mongo.name,
     databaseId: () => mongo.databaseId(),
     queryPrepared: (branch: assent.Branch) => mongo.queryPrepared(branch),
     call: (branch: assent.Branch, work: (db: object) => Promise<unknown>) =>
