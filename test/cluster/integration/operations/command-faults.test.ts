@@ -18,6 +18,7 @@ import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { AUDIT_LOG } from '../../../../src/engine/admin/index.ts';
 import { assent, launch } from '../../../support/command.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
+import { wordingOf } from '../../../support/wording.ts';
 import { ADMIN_TOKEN } from '../../../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { Participant } from '../lib/participant.ts';
@@ -201,12 +202,8 @@ describe('several endpoints', () => {
   });
 
   it('give up on a node that is silent', async () => {
-    const { code, stderr } = await assent(
-      'whoami --timeout 50ms',
-      at(await proxy(() => undefined)),
-    );
-    expect(stderr).toContain('did not respond in time');
-    expect(code).toBe(3);
+    const silent = at(await proxy(() => undefined));
+    expect(await wordingOf(assent('whoami --timeout 50ms', silent), 3)).toMatchSnapshot();
   });
 
   it('start one job, although the answer to its start is lost', async () => {
@@ -269,10 +266,8 @@ it('speaks mutual TLS, and says what is missing for it', async () => {
   writeFileSync(`${folder}/token`, `${ADMIN_TOKEN}\n`);
   const secure = at(`https://127.0.0.1:${config.listen.httpPort}`);
   const trusting = `raft status --token-file ${folder}/token --ca ${folder}/authority.pem`;
-  expect((await assent('raft status', secure)).stderr).toContain(
-    'its certificate is not trusted (--ca)',
-  );
-  expect((await assent(trusting, secure)).stderr).toContain('--cert and --key');
+  expect(await wordingOf(assent('raft status', secure), 3)).toMatchSnapshot();
+  expect(await wordingOf(assent(trusting, secure), 9)).toMatchSnapshot();
   expect(
     await assent(`${trusting} --cert ${folder}/ann.pem --key ${folder}/ann-key.pem`, secure),
   ).toMatchObject({ code: 0, stderr: '' });

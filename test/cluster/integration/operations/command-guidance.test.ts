@@ -7,6 +7,7 @@ import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { assent, launch } from '../../../support/command.ts';
+import { wordingOf } from '../../../support/wording.ts';
 import { ADMIN_TOKEN } from '../../../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { newAuthority } from '../lib/ca.ts';
@@ -20,8 +21,10 @@ let cluster: RealCluster;
 let node: RealNode;
 let environment: Record<string, string>;
 
-async function said(line: string, more = {}): Promise<string> {
-  const { stdout, stderr } = await assent(line, { ...environment, ...more });
+const run = (line: string, more = {}) => assent(line, { ...environment, ...more });
+
+async function said(line: string): Promise<string> {
+  const { stdout, stderr } = await run(line);
   return (stderr + stdout).replace(/\s+/g, ' ');
 }
 
@@ -68,8 +71,8 @@ it('a filter finds a target however it is spelled, and says if it knows none', a
     expect(await said(`txn list --target ${name}`)).toContain('g404');
     expect(await said(`txn retry --target ${name} --dry-run`)).toContain('g404');
   }
-  expect(await said('txn list --target bnak')).toContain(`it knows http://${host}`);
-  expect(await said(`txn list --target https://${host}`)).toContain('No matching transactions');
+  expect(await wordingOf(run('txn list --target bnak'), 6)).toMatchSnapshot();
+  expect(await wordingOf(run(`txn list --target https://${host}`), 0)).toMatchSnapshot();
 });
 
 it('a wrong path is shown with the ways to put it right, and a warning only once', async () => {
@@ -80,9 +83,7 @@ it('a wrong path is shown with the ways to put it right, and a warning only once
   expect(
     await said(`txn edit g410 02 action --url http://${host}/200 --reason r --dry-run`),
   ).toContain(`/200 in the place of http://${host}/410.`);
-  expect(await said('txn resolve g410 01 action --reason r --yes')).toContain(
-    'awaited is the action of branch 02',
-  );
+  expect(await wordingOf(run('txn resolve g410 01 action --reason r --yes'), 0)).toMatchSnapshot();
   const { keyboard, ended } = launch('txn resolve g410 02 action --reason r', environment, {
     isTTY: true,
   });
@@ -125,14 +126,13 @@ it('the audit log shows where an anonymous actor was', async () => {
 });
 
 it('an error names the option, the token or the certificate that is wrong', async () => {
-  expect(await said('txn list --error 404')).toContain('error: --error must be');
-  expect(await said('stuck', { ASSENT_TOKEN: 'wrong' })).toContain('ASSENT_TOKEN was not accepted');
+  expect(await wordingOf(run('txn list --error 404'), 2)).toMatchSnapshot();
+  expect(await wordingOf(run('stuck', { ASSENT_TOKEN: 'wrong' }), 9)).toMatchSnapshot();
   const server = createTlsServer(newAuthority().api);
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  expect(
-    await said(`stuck --endpoints https://127.0.0.1:${(server.address() as AddressInfo).port}`),
-  ).toMatch(/^error: a certificate was rejected.*ASSENT_CA/);
+  const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await wordingOf(run(`stuck --endpoints ${endpoint}`), 3)).toMatchSnapshot();
 });
 
 it('the scripts send a token that is asked for, and refuse TLS before they touch a node', async () => {

@@ -4,8 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createClient, createWorkflow } from '../../../../src/client/index.ts';
-import { assent } from '../../../support/command.ts';
+import { assent, type Ran } from '../../../support/command.ts';
 import { WITH_KEY } from '../../../support/outcomes.ts';
+import { wordingOf } from '../../../support/wording.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { saga } from '../lib/client.ts';
 import { ONGOING, Participant } from '../lib/participant.ts';
@@ -25,10 +26,21 @@ afterAll(async () => {
   await service.stop();
 });
 
-async function run(line: string): Promise<string> {
+function run(line: string): Promise<Ran> {
   const ASSENT_ENDPOINTS = `http://127.0.0.1:${node.config.listen.httpPort}`;
-  const { code, stdout, stderr } = await assent(line, { ASSENT_ENDPOINTS });
+  return assent(line, { ASSENT_ENDPOINTS });
+}
+
+/** Its exit code and its output, in one line. */
+async function said(line: string): Promise<string> {
+  const { code, stdout, stderr } = await run(line);
   return `${code} ${stderr}${stdout}`.replace(/\s+/g, ' ');
+}
+
+async function erasedCount(selector: string): Promise<number> {
+  const { code, stdout, stderr } = await run(`txn erase ${selector} --reason asked --yes --json`);
+  expect(code, stderr).toBe(0);
+  return (JSON.parse(stdout) as { count: number }).count;
 }
 
 async function submit(gid: string, action: string, fields: object): Promise<void> {
@@ -64,10 +76,10 @@ it('a kept key and stopped schedules are reported until an operator acts', async
   await expect
     .poll(listed, LONG_WAIT)
     .toEqual(['key_kept account:7', 'schedule_blocked digest', 'schedule_revoked leap']);
-  expect(await run('check')).toMatch(
+  expect(await said('check')).toMatch(
     /^5 .*problem keys .*account:7.*1 transaction waits.*problem schedules .*digest/,
   );
-  expect(await run('stuck')).toMatch(/^0 .*account:7.*digest is blocked.*leap starts no run/);
+  expect(await said('stuck')).toMatch(/^0 .*account:7.*digest is blocked.*leap starts no run/);
   await expect
     .poll(
       () => node.metric('assent_problems{area="keys",kind="key_kept",severity="problem"}'),
@@ -103,24 +115,22 @@ it('an abort at once after a pivot is reported until an operator acknowledges it
   await expect.poll(async () => (await handle.status()).committed, LONG_WAIT).toEqual(['pay']);
 
   const abort = 'txn abort --reason asked --yes';
-  expect(await run(`${abort} payout-1 --all-or-nothing`)).toMatch(/^7 .*too late/);
-  expect(await run(`${abort} --gid-prefix payout- --all-or-nothing`)).toMatch(/too late/);
+  expect(await wordingOf(run(`${abort} payout-1 --all-or-nothing`), 7)).toMatchSnapshot();
+  expect(await said(`${abort} --gid-prefix payout- --all-or-nothing`)).toMatch(/too late/);
   expect(await listed()).toEqual([]);
-  expect(await run(`${abort} payout-1`)).toMatch(/^0 .*pending.*--now/s);
+  expect(await wordingOf(run(`${abort} payout-1`), 0)).toMatchSnapshot();
   expect((await handle.status()).status).toBe('running');
-  expect(await run(`${abort} payout-1 --now`)).toMatch(/^0 Done/);
+  expect(await wordingOf(run(`${abort} payout-1 --now`), 0)).toMatchSnapshot();
   await expect.poll(listed, LONG_WAIT).toEqual(['workflow_interrupted payout-1']);
-  expect(await run('check')).toMatch(/^5 .*problem workflows .*An abort ended .* payout-1/);
-  expect(await run('stuck')).toMatch(/^0 .*payout-1 after a pivot/);
+  expect(await said('check')).toMatch(/^5 .*problem workflows .*An abort ended .* payout-1/);
+  expect(await said('stuck')).toMatch(/^0 .*payout-1 after a pivot/);
   await expect
     .poll(() => service.callsOf('alerts').map(({ body }): unknown => JSON.parse(body)), LONG_WAIT)
     .toContainEqual(expect.objectContaining({ event: 'open', area: 'workflows', gid: 'payout-1' }));
 
-  expect(await run('txn acknowledge payout-1 --reason booked')).toMatch(/^0 Acknowledged/);
+  expect(await wordingOf(run('txn acknowledge payout-1 --reason booked'), 0)).toMatchSnapshot();
   expect(await listed()).toEqual([]);
-  expect(await run('txn acknowledge payout-1 payout-2')).toMatch(
-    /^0 Acknowledged 0 .*payout-2 was not/,
-  );
+  expect(await wordingOf(run('txn acknowledge payout-1 payout-2'), 0)).toMatchSnapshot();
 });
 
 it('the zero values of a client that sends all fields ask for no key', async () => {
@@ -141,19 +151,17 @@ it('erasure finds what a list finds, whatever ends the lines', async () => {
       wait_result: true,
     });
   const erase = (selector: string) => run(`txn erase ${selector} --reason asked --yes`);
-  expect(await erase('--label customer=c-1,shop=us')).toMatch(
-    /^0 No stored transaction matches "customer=c-1,shop=us"/,
-  );
-  expect(await erase('--label "shop=eu, customer=c-1\r"')).toMatch(/^0 .*Erased 1 transaction/);
+  expect(await wordingOf(erase('--label customer=c-1,shop=us'), 0)).toMatchSnapshot();
+  expect(await erasedCount('--label "shop=eu, customer=c-1\r"')).toBe(1);
   expect(await node.v1('POST /v1/erasures', { label: 'customer=c-2 \r' })).toMatchObject({
     count: 1,
   });
-  expect(await erase('order-3,order-4')).toMatch(/^6 .*count as part of a gid/);
-  expect(await erase('"order-3\r"')).toMatch(/^0 .*Erased 1 transaction/);
+  expect(await wordingOf(erase('order-3,order-4'), 6)).toMatchSnapshot();
+  expect(await erasedCount('"order-3\r"')).toBe(1);
   const folder = mkdtempSync(`${tmpdir()}/assent-gids-`);
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(`${folder}/gids`, '\ufefforder-4\r\n\r\n  \r\norder-5\r\n', 'utf16le');
-  expect(await erase(`--gids-file ${folder}/gids`)).toMatch(/^0 .*Erased 2 transactions/);
+  expect(await erasedCount(`--gids-file ${folder}/gids`)).toBe(2);
 });
 
 function fileWith(text: string): string {
@@ -166,10 +174,9 @@ function fileWith(text: string): string {
 it('erasure ignores the blanks around a line, unless they are part of a gid', async () => {
   for (const gid of ['padded', 'tabbed', 'twin', 'twin '])
     await submit(gid, service.on('order', {}), { wait_result: true });
-  const erase = (lines: string) =>
-    run(`txn erase --gids-file ${fileWith(lines)} --reason asked --yes`);
-  expect(await erase(' padded \ntabbed \t\ntwin \n')).toMatch(/^0 .*Erased 3 transactions/);
-  expect(await erase('twin\n')).toMatch(/^0 .*Erased 1 transaction/);
+  const erase = (lines: string) => erasedCount(`--gids-file ${fileWith(lines)}`);
+  expect(await erase(' padded \ntabbed \t\ntwin \n')).toBe(3);
+  expect(await erase('twin\n')).toBe(1);
 });
 
 it('a payload file must not be empty, nor replace JSON with anything else', async () => {
@@ -181,10 +188,10 @@ it('a payload file must not be empty, nor replace JSON with anything else', asyn
     const { rows } = await node.v1('GET /v1/transactions/{gid}', { gid, payloads: true });
     return rows.find(({ op }) => op === 'action')?.payload?.data;
   };
-  expect(await edit('json', '')).toMatch(/^2 .*input is empty/);
-  expect(await edit('json', '{"cents":2,}')).toMatch(/^2 .*not valid JSON at line 1, column 12/);
+  expect(await wordingOf(edit('json', ''), 2)).toMatchSnapshot();
+  expect(await wordingOf(edit('json', '{"cents":2,}'), 2)).toMatchSnapshot();
   expect(await payloadOf('json')).toBe('{"cents":1}');
-  expect(await edit('json', '{"cents":2}')).toMatch(/^0 /);
-  expect(await edit('form', 'cents=2')).toMatch(/^0 /);
+  expect(await edit('json', '{"cents":2}')).toMatchObject({ code: 0 });
+  expect(await edit('form', 'cents=2')).toMatchObject({ code: 0 });
   expect([await payloadOf('json'), await payloadOf('form')]).toEqual(['{"cents":2}', 'cents=2']);
 });
