@@ -219,7 +219,6 @@ export const SUITES: readonly Suite[] = [
     name: 'soak',
     seconds: 330,
     command: 'npm run --silent soak -- --minutes 4',
-    needs: ['build', 'previous-release'],
   },
   {
     name: 'grpc-go',

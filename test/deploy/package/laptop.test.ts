@@ -38,9 +38,7 @@ for (const [name, system] of Object.entries(SYSTEMS)) {
     await type(`node -e "${kit}"`, project, envOf());
   });
 
-  it(`a second node on the same data is refused on ${name}, until the first is killed`, {
-    tags,
-  }, async () => {
+  it(`a second node on the same data is refused on ${name}, until the first is killed`, async () => {
     const data = mkdtempSync(join(directory, 'data-'));
     const startNode = async () => {
       const { flags } = await freePortFlags();
