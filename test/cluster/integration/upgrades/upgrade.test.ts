@@ -71,7 +71,13 @@ it.each(['1.0.0-rc.4', '1.0.0-rc.5'])(
       // What a transaction waits for follows from the time.
       const stored: { waiting_for?: string } = { ...transaction };
       delete stored.waiting_for;
-      expect(await client.query(gid), gid).toMatchObject({ transaction: stored, branches });
+      const shown = branches.map((branch) => {
+        const row: BranchView & { next_attempt_time?: string } = { ...branch };
+        // 1.0.0-rc.5 showed a distant time for a parked call, which has no next attempt.
+        if (gid === 'defaults-parked') delete row.next_attempt_time;
+        return row;
+      });
+      expect(await client.query(gid), gid).toMatchObject({ transaction: stored, branches: shown });
     }
 
     await finalize({ node });
