@@ -4,6 +4,16 @@ package durable
 
 import "assent.example/assent/internal/core"
 
+// parkingVersion is the cluster version from which a call is parked whatever its workflow's mark.
+const parkingVersion = 20
+
+var errNotFinalized = usagef(`the workflow began without the mark "defaults", so below cluster version %d a call that succeeds without a receipt would be repeated without limit. Upgrade all nodes, and run "assent upgrade finalize"`, parkingVersion)
+
+// parksWithoutReceipt reports whether the cluster stops a call of this workflow that succeeds without a receipt.
+func (v *runView) parksWithoutReceipt() bool {
+	return v.Defaults != "" || v.ClusterVersion >= parkingVersion
+}
+
 // requiresReceipt decides for a step's call, or for that of its compensation.
 func (s *settings) requiresReceipt(url string) bool {
 	return s.idempotency == nil && s.receipt.Or(!s.isReadOnly && !core.IsListed(s.withoutReceipts, url))

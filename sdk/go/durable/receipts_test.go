@@ -1,9 +1,17 @@
 package durable_test
 
 import (
+	"bytes"
 	"context"
+	"io"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -90,4 +98,27 @@ func TestReceipts(t *testing.T) {
 			p.expectLedger(c.ledger...)
 		})
 	}
+
+	scene("a workflow without the mark waits until the upgrade is finalized", func(t *testing.T, p *program) {
+		var isFinalized atomic.Bool
+		proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(p.node.URL)))
+		proxy.ModifyResponse = func(r *http.Response) error {
+			body := must(io.ReadAll(r.Body))
+			if !isFinalized.Load() {
+				body = regexp.MustCompile(`"cluster_version":\d\d`).ReplaceAll(body, []byte(`"cluster_version":19`))
+			}
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			return nil
+		}
+		server := httptest.NewServer(proxy)
+		defer server.Close()
+		p.client = must(durable.NewClient(assent.Options{Endpoints: []string{server.URL}, Logger: slog.New(slog.DiscardHandler)}))
+		h := p.startUnmarked(func(f flow) error { return f.Step("pay", p.does("pay"), durable.NoCompensation{}) })
+		p.await(h, "assent upgrade finalize")
+		p.expectLedger()
+		isFinalized.Store(true)
+		p.node.Skip(time.Hour)
+		p.await(h, string(durable.Succeeded))
+		p.expectLedger("pay")
+	})
 }

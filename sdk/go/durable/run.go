@@ -184,6 +184,11 @@ func (r *run) resume(v *view, askedAt time.Time) {
 func (r *run) drive() {
 	for r.view.Run != nil && r.ctx.Err() == nil {
 		if r.execution.co == nil {
+			if !r.view.Run.parksWithoutReceipt() {
+				// If the report is lost, the lease expires.
+				_, _ = r.send(r.stopBy(errNotFinalized), 0)
+				return
+			}
 			r.execution.start(r.view.Run.Input)
 		}
 		if err := r.turn(); err != nil {

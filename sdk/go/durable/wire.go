@@ -194,8 +194,9 @@ type handedKey struct {
 // A runView is what the holder of the lease is told.
 type runView struct {
 	ScheduledMs int64 `json:"scheduled_ms"`
-	// Defaults comes with the input.
-	Defaults string `json:"defaults"`
+	// Defaults and ClusterVersion come with the input.
+	Defaults       string `json:"defaults"`
+	ClusterVersion int    `json:"cluster_version"`
 
 	// Resumed says that the function whose token came with the request goes on. Journal has only its new rows.
 	Resumed bool   `json:"resumed"`

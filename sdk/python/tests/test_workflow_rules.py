@@ -311,11 +311,11 @@ def test_no_step_is_repeated_whichever_checkpoint_is_rejected(
 
 
 class Unmarked(httpx.HTTPTransport):
-    """Shows every workflow as begun without the mark `defaults`."""
+    """Shows every workflow as begun without the mark `defaults`, at this cluster version."""
 
-    def __init__(self):
+    def __init__(self, version):
         super().__init__()
-        self.events = []
+        self.version, self.events = version, []
 
     def handle_request(self, request):
         body, response = json.loads(request.content or "{}"), super().handle_request(request)
@@ -323,8 +323,29 @@ class Unmarked(httpx.HTTPTransport):
             return response
         self.events += body["events"]
         view = json.loads(response.read())
-        view.get("run", {}).pop("defaults", None)
+        if view.get("run", {}).pop("defaults", None):
+            view["run"].pop("cluster_version", None)
+            view["run"] |= {"cluster_version": self.version} if self.version else {}
         return httpx.Response(response.status_code, json=view)
+
+
+@pytest.mark.parametrize("version", [None, 19])
+def test_a_workflow_without_the_mark_waits_for_a_cluster_that_parks_its_calls(
+    module_node, gid, version
+):
+    trace, transport = [], Unmarked(version)
+    pays = payment(trace, pivot=True)
+    with (
+        httpx.Client(transport=transport) as http,
+        Client(module_node.url, cluster_http=http) as client,
+        Worker(client, queue=gid, workflows=[pays]),
+    ):
+        handle = client.start_workflow(pays, gid, None, queue=gid, retry_interval=1)
+        assert "assent upgrade finalize" in until(lambda: handle.status().error)
+        assert (trace, {one["type"] for one in transport.events}) == ([], {"error"})
+        transport.version = 20
+        handle.result(wait=60)
+    assert trace == ["pay"]
 
 
 @workflow("renews")
@@ -334,7 +355,7 @@ async def renews(flow: Flow, month: int) -> None:
 
 
 def test_a_workflow_without_the_mark_continues_all_or_nothing(module_node, gid):
-    transport = Unmarked()
+    transport = Unmarked(20)
     with (
         httpx.Client(transport=transport) as http,
         Client(module_node.url, cluster_http=http) as client,

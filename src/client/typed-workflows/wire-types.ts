@@ -221,8 +221,10 @@ export interface RunView {
   /** The function whose token came with the request goes on. The journal has only its new rows. */
   readonly resumed?: true;
   readonly input?: string;
-  /** The mark with which the workflow began, if any. It comes with `input`. */
+  /** The version of the defaults with which the workflow began, if any. It comes with `input`. */
   readonly defaults?: '1.0';
+  /** It comes with `input`, from nodes that know version 20. */
+  readonly cluster_version?: number;
   readonly start_ms?: number;
   /** When the cluster accepted the input, if that was before `start_ms`. */
   readonly accepted_ms?: number;

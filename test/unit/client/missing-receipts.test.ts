@@ -159,6 +159,26 @@ describe('a workflow that began without the mark', () => {
     expect([status, at.payments()]).toEqual(['running', 1]);
   });
 
+  it.each(['', '"cluster_version":19,'])(
+    'RU8: takes no step while its view has %j',
+    async (field) => {
+      const at = await bank(0);
+      const { network } = at.cluster;
+      network.intercept = async (sent) => {
+        const response = await network.deliver(sent);
+        const body = response.body.toString().replace(/"cluster_version":\d+/, `${field}"other":0`);
+        return { ...response, body: Buffer.from(body) };
+      };
+      const later = await begun(at, payer, null);
+      expect([(await later()).error, at.payments()]).toEqual([
+        expect.stringContaining('assent upgrade finalize'),
+        0,
+      ]);
+      network.intercept = undefined;
+      expect([(await later()).status, at.payments()]).toEqual(['succeed', 1]);
+    },
+  );
+
   it.each([
     ['tryCancel', 'running'],
     ['cancel', 'failed'],

@@ -149,8 +149,6 @@ type Expected =
   | `${'pivot_step.read_only' | 'error.delivery'} is never written`
   // The cluster returns the rule that this client has sent, which always has the list.
   | `Workflow.run.${'open[]' | 'compensation'}.idempotency.outcome.field.success is optional, but its reader requires it`
-  // Only the workers of 1.0.0-rc.6 read it, and they stop a workflow that lacks both it and the mark.
-  | 'Workflow.run.cluster_version is unknown to its reader'
   // This client derives the branch id from the step's name and the generation.
   | `Workflow.run.${'open[]' | 'compensation'}.branch_id is unknown to its reader`;
 

@@ -19,15 +19,17 @@
 //   RU7. The replay before a cancellation starts nothing, and says so in each checkpoint. Otherwise
 //        its lease would put a due pivot or keyed step in doubt, and a rollback would send that step.
 //        It keeps the lease until the cancellation is sent, because a suspension wakes a worker.
+//   RU8. A workflow that began without the mark `defaults` runs only from cluster version 20 on. An
+//        earlier leader would not park its calls that lack a receipt, and would repeat them for ever.
 
-import { InvalidRequestError } from '../../core/errors.ts';
+import { InvalidRequestError, UsageError } from '../../core/errors.ts';
 import type { TransactionRequest } from '../../transactions/transaction.ts';
 import { WorkflowNotFoundError } from '../errors.ts';
 import { Batch, EVENTS_MAX } from '../replay/batch.ts';
 import { Execution } from '../replay/execution.ts';
 import type { ExecutionHost } from '../replay/host.ts';
 import type { WorkflowWire } from '../wire.ts';
-import type { OpenStep, WorkflowEvent, WorkflowView } from '../wire-types.ts';
+import type { OpenStep, RunView, WorkflowEvent, WorkflowView } from '../wire-types.ts';
 import { type AttemptEnd, attempt, needsResult, type Task } from './attempt.ts';
 import { OpenSteps } from './open-steps.ts';
 import { substituteFor } from './rejected-ends.ts';
@@ -46,6 +48,15 @@ const LEASE_MS = 5_000;
 const HEARTBEATS_PER_LEASE = 6;
 /** A request times out after this fraction of the lease, in time to renew it at another node. */
 const ATTEMPTS_PER_LEASE = 4;
+
+const PARKS_ALL_CALLS_VERSION = 20;
+const NOT_FINALIZED =
+  'this workflow began under earlier rules, and its calls are safe only from cluster version 20 on. Upgrade all nodes, and run "assent upgrade finalize"';
+
+/** See RU8. Only a response with the input has these fields. */
+function needsUpgrade({ input, defaults, cluster_version: version = 0 }: RunView): boolean {
+  return input !== undefined && defaults === undefined && version < PARKS_ALL_CALLS_VERSION;
+}
 
 /** Drives a workflow under one lease: executes its steps, and checkpoints them to the cluster. */
 export class Run {
@@ -187,6 +198,7 @@ export class Run {
 
   /** Restarts the function. Call it after a response with the input and the whole journal. */
   async #replay(): Promise<void> {
+    if (this.#view?.run !== undefined && needsUpgrade(this.#view.run)) return;
     await this.#execution.start(this.#view?.run?.input ?? '').catch((error: unknown) => {
       this.#execution.end({ kind: 'broken', error });
     });
@@ -408,6 +420,8 @@ export class Run {
     this.#open = new OpenSteps(this.#execution, run.open);
     this.#trace ??= run.trace;
     this.#execution.merge(view);
+    if (needsUpgrade(run))
+      this.#execution.end({ kind: 'broken', error: new UsageError(NOT_FINALIZED) });
     if (status !== 'aborting') return;
     // In a rollback, abort only code steps without an idempotency key. An HTTP call must finish, so
     // that it does not arrive after its compensation. The rollback needs the result of a code step

@@ -52,6 +52,12 @@ _RETRIES_NAMED_MAX = 5
 _QUEUED_MS_MAX = 500
 """A turn at a limited target that comes this soon is not worth a suspension."""
 _EXHAUSTED_BYTES_MAX = 100
+_PARKING_VERSION = 20
+"""From this cluster version on, a call is also parked in a workflow without the mark."""
+_NOT_FINALIZED = (
+    "the cluster could repeat a call of this workflow without limit, so no step is sent. Upgrade"
+    ' all nodes, and run "assent upgrade finalize". The workflow then goes on'
+)
 
 
 class Run:
@@ -108,6 +114,9 @@ class Run:
 
     def drive(self) -> None:
         try:
+            if self._run is not None and not _parks_calls(self._run):
+                self._send(self._stop_by(UsageError(_NOT_FINALIZED)), 0)
+                return
             while self._run is not None and not self._is_halted:
                 if not self._execution.is_started:
                     self._execution.start()
@@ -471,6 +480,11 @@ class Run:
         for running in filter(None, self._running.values()):
             if self._view["status"] == "aborting" and running.attempt.ends_at_rollback:
                 running.cancel()
+
+
+def _parks_calls(first_run: Object) -> bool:
+    """Whether the cluster stops a call that succeeds without a receipt."""
+    return "defaults" in first_run or first_run.get("cluster_version", 0) >= _PARKING_VERSION
 
 
 def _is_imminent(entry: Object) -> bool:
