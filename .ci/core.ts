@@ -68,12 +68,8 @@ export const CORE: readonly Suite[] = [
   {
     name: 'go-static',
     seconds: 60,
-    command: `! gofmt -l sdk/go bench/workflows/go | grep . &&
-      for module in $(find sdk/go -name go.mod -not -path '*/testdata/*' -printf '%h '); do
-        (cd "$module" && go vet ./... && "$ASSENT_STATICCHECK" ./...) || exit
-      done`,
-    env: { GOWORK: 'off', GOFLAGS: '-buildvcs=false' },
-    needs: ['debian', 'go-drivers', 'staticcheck'],
+    command: 'npm run --silent test:go-sdk -- --static',
+    needs: ['debian', 'go-drivers'],
     network: 'noPorts',
   },
   conformance('conformance-java', 50, 'sdk', JAVA),

@@ -71,12 +71,6 @@ const INSTALLERS: readonly Installer[] = [
     provides: (folder) => ({ ASSENT_VENV: folder }),
   },
   {
-    name: 'staticcheck',
-    pins: ['.ci/install-staticcheck.sh'],
-    needs: ['debian'],
-    provides: (folder) => ({ ASSENT_STATICCHECK: `${folder}/staticcheck` }),
-  },
-  {
     name: 'lab-images',
     pins: ['test/deploy/end-to-end/install.sh'],
     provides: (folder) => ({ ASSENT_LAB: folder }),

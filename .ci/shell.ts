@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Setup } from './setups.ts';
 import type { Step } from './step.ts';
-import { judgeReport, type Report, vitestCommand } from './vitest.ts';
+import { judgeReport, type Report, skippedTests, vitestCommand } from './vitest.ts';
 
 /** Of a command that has passed. */
 const SHOWN_LINES = 8;
@@ -70,11 +70,11 @@ export class Shell {
   }
 
   #judge(step: Step, output: string): string | undefined {
-    if (step.command === undefined)
-      return judgeReport(
-        step,
-        JSON.parse(readFileSync(this.#path(step, 'json'), 'utf8')) as Report,
-      );
+    if (step.command === undefined) {
+      const report = JSON.parse(readFileSync(this.#path(step, 'json'), 'utf8')) as Report;
+      for (const name of skippedTests(step, report)) this.#print(`${step.name} skips: ${name}`);
+      return judgeReport(step, report);
+    }
     return step.prints?.test(output) === false
       ? `it has not printed ${String(step.prints)}`
       : undefined;

@@ -39,24 +39,33 @@ export function vitestCommand(step: Step, reportPath: string): readonly string[]
   ];
 }
 
+/** The tests that the step selects, but that have not run. A slice may skip some, and prints them. */
+export function skippedTests(step: Step, { testResults }: Report): readonly string[] {
+  const { tag, testNames = [''] } = step;
+  const pattern = new RegExp(testNames.join('|'));
+  return testResults
+    .flatMap(({ assertionResults }) => assertionResults)
+    .filter(({ tags }) => tags.includes('release') === (tag === 'release'))
+    .filter(({ fullName, status }) => status !== 'passed' && pattern.test(fullName))
+    .map(({ fullName }) => fullName);
+}
+
 /** Why a run that has exited with 0 fails nevertheless, or undefined. */
-export function judgeReport(step: Step, { testResults }: Report): string | undefined {
+export function judgeReport(step: Step, report: Report): string | undefined {
   const { tag, isCore = false, testNames = [''] } = step;
-  const files = testResults.map(({ name, assertionResults }) => ({
+  const files = report.testResults.map(({ name, assertionResults }) => ({
     name,
     tests: assertionResults.filter(({ tags }) => tag === undefined || tags.includes(tag)),
   }));
   const empty = files.find(({ tests }) => tests.length === 0);
   if (empty !== undefined) return `it selects no test of ${empty.name}`;
-  for (const pattern of testNames) {
-    const selected = files
-      .flatMap(({ tests }) => tests)
-      .filter(({ fullName }) => new RegExp(pattern).test(fullName));
-    if (!selected.some(({ status }) => status === 'passed'))
-      return pattern === '' ? 'it has run no test' : `it has run no test that matches ${pattern}`;
-    const skipped = selected.find(({ status }) => status !== 'passed');
-    if ((isCore || tag !== undefined) && skipped !== undefined)
-      return `it has skipped "${skipped.fullName}"`;
-  }
-  return undefined;
+  const passed = files.flatMap(({ tests }) => tests).filter(({ status }) => status === 'passed');
+  if (passed.length === 0) return 'it has run no test';
+  const unmatched = testNames.find(
+    (pattern) => !passed.some(({ fullName }) => new RegExp(pattern).test(fullName)),
+  );
+  if (unmatched !== undefined) return `it has run no test that matches ${unmatched}`;
+  const [skipped] = skippedTests(step, report);
+  const isStrict = isCore || tag !== undefined;
+  return isStrict && skipped !== undefined ? `it has skipped "${skipped}"` : undefined;
 }

@@ -28,7 +28,7 @@ const pool = new Semaphore(POOL_SIZE);
 const query = (): Promise<void> => pool.run(() => pause(QUERY_MS));
 
 const cluster = await LocalCluster.create({ nodes: 1, ...(values.main && { main: values.main }) });
-const client = createClient({ endpoints: cluster.nodes.map(({ url }) => url), defaults: '1.0' });
+const client = createClient({ endpoints: cluster.nodes.map(({ url }) => url) });
 
 function workflowOf(name: string, step: (at: number) => unknown): Workflow<number> {
   return createWorkflow({

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { CLUSTER_VERSION_MAX } from '../../src/raft/index.ts';
+import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN } from '../../src/raft/index.ts';
 import { ServerProcess, temporaryFolder } from '../../test/sdk/databases/server-process.ts';
 import { freePorts } from '../../test/support/free-ports.ts';
 import { until } from '../../test/support/local-cluster.ts';
@@ -60,8 +60,8 @@ async function restore(
 ): Promise<void> {
   const backup = join(directory, 'backup');
   const firstExpiryMs = Date.now() + DAY_MS;
-  // A reference is usually the previous release, which does not open the newest format.
-  const version = CLUSTER_VERSION_MAX - (main === MAIN ? 0 : 1);
+  // A reference is usually the previous release, which may not open the newest format.
+  const version = main === MAIN ? CLUSTER_VERSION_MAX : CLUSTER_VERSION_MIN;
   await writeBackupOf(backup, { count, perSecond: 1_000, firstExpiryMs, isLive: false }, version);
   const words = [
     'data',

@@ -508,7 +508,6 @@ spec:
             # For the CLI in `kubectl exec`. The Service answers for a pod that has no data.
             - name: ASSENT_ENDPOINTS
               value: http://127.0.0.1:36789,http://assent.assent.svc:36789
-            # Not in the file, which a pod of the previous release may read while the rollout has not reached it.
             - { name: ASSENT_CLUSTER__MANAGE, value: "true" }
             - name: ASSENT_CLUSTER__SECRET
               valueFrom:

@@ -1,6 +1,7 @@
 // Checks and tests every Go module under sdk/go, and follows its README. Needs a build, Go and the databases.
 //
 // Arguments go to `go test`, and leave out the rest: `npm run test:go-sdk -- -run Barrier`.
+// `--static` runs only the formatter and the linters, which need neither a build nor a database.
 // With ASSENT_RELEASE=VERSION, it runs only that release's README and examples, on this SDK.
 
 import assert from 'node:assert/strict';
@@ -67,13 +68,18 @@ async function testRelease(release: string, stops: Stops): Promise<void> {
   await followReadme(stops, blocksIn(README, readFileSync(join(root, README), 'utf8')));
 }
 
-async function testSdk(stops: Stops): Promise<void> {
+async function checkSdk(stops: Stops): Promise<void> {
+  const required = execFileSync('go', ['list', '-m', 'all'], { cwd: SDK, env: ENV });
+  assert.equal(required.toString(), 'assent.example/assent\n', 'the SDK must have no dependency');
   await checkWorkflowCode(stops);
+  for (const module of modules) await checkStatically(module);
+}
+
+async function testSdk(stops: Stops): Promise<void> {
   if (testArgs.length === 0) {
-    const required = execFileSync('go', ['list', '-m', 'all'], { cwd: SDK, env: ENV });
-    assert.equal(required.toString(), 'assent.example/assent\n', 'the SDK must have no dependency');
-    const others = [join(ROOT, 'bench/workflows/go'), await followReadme(stops)];
-    for (const module of [...modules, ...others]) await checkStatically(module);
+    await checkSdk(stops);
+    await checkStatically(join(ROOT, 'bench/workflows/go'));
+    await checkStatically(await followReadme(stops));
   }
   const env = { ASSENT_FIXTURES: JSON.stringify(await startFixtures(stops)) };
   for (const module of modules)
@@ -83,7 +89,8 @@ async function testSdk(stops: Stops): Promise<void> {
 const stops: Stops = [];
 try {
   const release = process.env['ASSENT_RELEASE'];
-  await (release === undefined ? testSdk(stops) : testRelease(release, stops));
+  if (release !== undefined) await testRelease(release, stops);
+  else await (testArgs.includes('--static') ? checkSdk(stops) : testSdk(stops));
 } finally {
   for (const stop of stops.reverse()) await stop();
 }

@@ -1,7 +1,6 @@
 // Tests sdk/java on Spring Boot 3 and 4, and follows its README. Needs a build, Maven and the databases.
 //
 // Arguments go to one `mvn test`, and leave out the rest: `npm run test:java-sdk -- -pl core`.
-// `--short` runs offline: the host application, and the tests that need no database.
 // With ASSENT_RELEASE=VERSION, it only follows that release's README on this SDK.
 
 import { join } from 'node:path';
@@ -14,19 +13,14 @@ import { run } from './java-sdk/run.ts';
 const ROOT = join(import.meta.dirname, '../../..');
 const DATABASES = { POSTGRESQL: startPostgreSql, MARIADB: startMariaDb, MYSQL: startMySql };
 
-const SHORT = ['-o', '-Dtest=*Test,!bank.*Test,!wiring.*Test,!JdbcBarrierTest*'];
-
-const isShort = process.argv.includes('--short');
-const given = isShort ? SHORT : process.argv.slice(2);
+const given = process.argv.slice(2);
 
 async function testSdk(stops: Stops): Promise<void> {
   const env: NodeJS.ProcessEnv = {
     ...process.env,
     ASSENT_NODE: join(ROOT, 'dist/server/assent-node.cjs'),
   };
-  for (const [name, start] of Object.entries(
-    isShort ? { POSTGRESQL: startPostgreSql } : DATABASES,
-  )) {
+  for (const [name, start] of Object.entries(DATABASES)) {
     const server = await start();
     if (server.kind === 'skipped') throw new Error(server.reason);
     stops.push(() => server.stop());

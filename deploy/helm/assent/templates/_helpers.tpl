@@ -108,10 +108,6 @@ securityContext:
 {{- $_ = set $all "security" (dict "insecurePeers" true) }}
 {{- end }}
 {{- $all = mergeOverwrite $all (deepCopy .Values.settings) }}
-{{- /* It is a variable, because a pod of the previous release may read the file, and would reject it. */}}
-{{- with $all.security }}
-{{- $_ = unset . "trustedNetworks" }}
-{{- end }}
 {{- with dig "security" "allowedHosts" "" $all }}
 {{- $_ = set $all.security "allowedHosts" (print . "," (include "assent.serviceHosts" $)) }}
 {{- end }}

@@ -74,11 +74,7 @@ spec:
             - { name: ASSENT_CA, value: /etc/assent-tls/api/ca.crt }
             {{- end }}
             {{- if ne (include "assent.manage" .) "false" }}
-            # Not in the file, which a pod of the previous release may read while the rollout has not reached it.
             - { name: ASSENT_CLUSTER__MANAGE, value: "true" }
-            {{- end }}
-            {{- with dig "security" "trustedNetworks" "" .Values.settings }}
-            - { name: ASSENT_SECURITY__TRUSTED_NETWORKS, value: {{ quote . }} }
             {{- end }}
             {{- include "assent.clusterSecretEnv" . | nindent 12 }}
             {{- if not (dig "required" true (.Values.clusterSecret | default dict)) }}

@@ -81,10 +81,8 @@ it('the subscription passes its own tests', { timeout: 300_000 }, async () => {
 });
 
 // test/sdk/databases/tutorial.test.ts runs today's.
-it.runIf(RELEASE)(
-  "the release's order service passes its own tests",
-  { timeout: 600_000 },
-  async () => {
+if (RELEASE !== undefined)
+  it("the release's order service passes its own tests", { timeout: 600_000 }, async () => {
     const server = await startPostgreSql();
     if (server.kind === 'skipped') throw new Error(server.reason);
     onTestFinished(() => server.stop());
@@ -95,8 +93,7 @@ it.runIf(RELEASE)(
       code: 0,
       output: expect.stringMatching(/ pass [1-9]/) as unknown,
     });
-  },
-);
+  });
 
 /** A release's example must print what that release's page shows. */
 function shownOutput(name: string): string {

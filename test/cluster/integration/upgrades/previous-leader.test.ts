@@ -85,12 +85,11 @@ it('no wait ends, and no parked call is sent again', { timeout: HANGS_AFTER_MS }
   ]);
 });
 
-it.runIf(RAISES_CLUSTER_VERSION)(
-  'finalizing fails through a node that is not upgraded',
-  {
+// Otherwise there is nothing to finalize.
+if (RAISES_CLUSTER_VERSION)
+  it('finalizing fails through a node that is not upgraded', {
     timeout: HANGS_AFTER_MS,
-  },
-  async () => {
+  }, async () => {
     const cluster = await ScriptCluster.create({ ASSENT_RAFT__ELECTION_TIMEOUT_MS: '3000' });
     onTestFinished(() => cluster.destroy(), HANGS_AFTER_MS);
     await cluster.run(`ASSENT_BUILD=${previousRelease()} cluster/up.sh`);
@@ -106,5 +105,4 @@ it.runIf(RAISES_CLUSTER_VERSION)(
     expect([code, stderr]).toEqual([7, expect.stringContaining('not upgraded yet: 1, 2')]);
     const script = await cluster.attempt('cluster/upgrade.sh --finalize');
     expect([script.code, script.output]).toEqual([1, expect.stringContaining('yet: 1, 2')]);
-  },
-);
+  });
