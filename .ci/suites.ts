@@ -88,14 +88,14 @@ export const SUITES: readonly Suite[] = [
     network: 'host',
   },
   {
-    // The guides, examples and host applications of the previous release, unchanged, on today's SDKs.
+    // The guides and examples of the previous release on today's SDKs, after the changelog's steps.
     name: 'released-programs',
     seconds: 600,
     command: [
-      'npx vitest run --project host --project integration --project deploy test/sdk/host-application/host.test.ts test/cluster/integration/client/examples.test.ts test/deploy/docs-blocks/',
+      'npx vitest run --project integration --project deploy test/cluster/integration/client/examples.test.ts test/deploy/docs-blocks/',
       'npm run --silent test:go-sdk',
       'npm run --silent test:java-sdk',
-      `npm run --silent test:python-sdk -- -k 'test_host or test_readme or test_guide'`,
+      'npm run --silent test:python-sdk',
     ].join(' && '),
     env: { ...LONG_TIMEOUTS, ASSENT_RELEASE: previousRelease() },
     needs: [

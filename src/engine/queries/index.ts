@@ -15,7 +15,7 @@ export { StateQueries } from './lists.ts';
 export { Monitor } from './monitor.ts';
 export { namedEffectsOf } from './named-effects.ts';
 export { type PauseEffect, pauseEffectOf } from './pause-effect.ts';
-export { rollbackText, spanText } from './phrases.ts';
+export { readdressingText, rollbackText, spanText } from './phrases.ts';
 export { searchTransactions } from './search.ts';
 export { sampleStuck } from './stuck-sample.ts';
 export type { Count, CountBounds } from './unfinished-counter.ts';

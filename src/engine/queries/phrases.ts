@@ -1,5 +1,6 @@
 // The phrases for explaining to an operator what a transaction waits for (explanation.ts).
 
+import type { WorkType } from '../queues/index.ts';
 import {
   ALL_STEPS,
   type BranchDefinition,
@@ -152,4 +153,11 @@ export function spanText(ms: number): string {
 
 export function quoted(name: string | undefined): string {
   return name === undefined ? '' : ` ${JSON.stringify(name)}`;
+}
+
+/** The repair of a stored check-back whose address is a barrier's name, for which no worker polls. */
+export function readdressingText(kind: WorkType['kind'], name: string): string | undefined {
+  return kind === 'workflow' || name.startsWith('db:')
+    ? undefined
+    : `an operator replaces that name by the id of its database, with "assent txn edit" (docs/reference/queues.md, "A check-back for a barrier's name")`;
 }

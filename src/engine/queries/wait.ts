@@ -41,7 +41,7 @@ import {
   type TransactionKind,
 } from '../transaction/index.ts';
 import type { Hold, QueryContext } from './context.ts';
-import { errorTexts, quoted, rowName, spanText, TYPE_NAMES } from './phrases.ts';
+import { errorTexts, quoted, readdressingText, rowName, spanText, TYPE_NAMES } from './phrases.ts';
 import { timeoutEvent } from './timeout-event.ts';
 
 export interface Wait {
@@ -161,7 +161,10 @@ function waitForWorker(transaction: Transaction, { workerWait }: QueryContext): 
   return withAlternatives(transaction, {
     cause: workerCount === 0 ? 'not_called' : 'running',
     waitsFor: `a worker of the queue ${queue} that has ${known}, and has waited for ${spanText(oldestWaitMs)}`,
-    unblock: `${workerCount === 0 ? 'such a worker polls the queue' : 'such a worker has room'} ("assent queue show")`,
+    unblock:
+      workerCount === 0
+        ? (readdressingText(kind, name) ?? 'such a worker polls the queue ("assent queue show")')
+        : 'such a worker has room ("assent queue show")',
   });
 }
 

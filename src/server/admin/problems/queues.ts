@@ -1,6 +1,6 @@
 // The work in queues that no worker takes.
 
-import { spanText } from '../../../engine/queries/index.ts';
+import { readdressingText, spanText } from '../../../engine/queries/index.ts';
 import { type LiveWork, lacksWorker } from '../../../engine/queues/index.ts';
 import { countText, type Problem, type ProblemSource, reportOf } from './source.ts';
 
@@ -28,7 +28,9 @@ function problemsOf(queue: string, work: LiveWork): readonly Problem[] {
       : `${countText(count, 'check-back')} for the barrier ${name}`;
   const waits = `The queue ${queue} has ${items}, due for up to ${spanText(oldestWaitMs)}`;
   if (lacksWorker(work)) {
-    const message = `${waits}, and no worker with that ${kind === 'workflow' ? kind : 'barrier'} polls the queue.`;
+    const repair = readdressingText(kind, work.name);
+    const until = repair === undefined ? '' : ` They wait until ${repair}.`;
+    const message = `${waits}, and no worker with that ${kind === 'workflow' ? kind : 'barrier'} polls the queue.${until}`;
     return [
       { kind: 'no_worker', severity: isLong ? 'problem' : 'warning', subject: queue, message },
     ];

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Leader } from '../../../../src/engine/replica/index.ts';
+import type { Leader, LocalReplica } from '../../../../src/engine/replica/index.ts';
 import { problemAlertsTask } from '../../../../src/server/admin/problems/alerts.ts';
 import { ALERT_PROBLEMS } from '../../../../src/server/admin/problems/deliveries.ts';
 import {
@@ -11,6 +11,7 @@ import {
   transactionProblems,
 } from '../../../../src/server/admin/problems/engine.ts';
 import { KEY_PROBLEMS } from '../../../../src/server/admin/problems/keys.ts';
+import { QUEUE_PROBLEMS } from '../../../../src/server/admin/problems/queues.ts';
 import type { ProblemSource } from '../../../../src/server/admin/problems/source.ts';
 import { MemoryCluster } from '../../../../src/testing/cluster.ts';
 import { ALERT } from '../../../support/alert.ts';
@@ -146,4 +147,17 @@ it("an area's alerts stay open while its check fails, and end when it is healthy
   expect(await openAfterSomeChecks()).toEqual(['key_kept', 'check_failed']);
   check = () => undefined;
   expect(await openAfterSomeChecks()).toEqual([]);
+});
+
+it.each([
+  ['checkBack', 'shop-db', true],
+  ['checkBack', 'db:1f', false],
+  ['workflow', 'shop-db', false],
+])('whether a %s for %s without a worker advises an edit: %s', async (kind, name, isAdvised) => {
+  const work = [{ kind, name, count: 1, oldestWaitMs: 60_000, workerCount: 0 }];
+  const queues = { live: () => Promise.resolve([{ name: 'shop', work }]) };
+  const report = await QUEUE_PROBLEMS.check({ queues } as unknown as LocalReplica);
+  expect(
+    report?.problems.map((one) => [one.kind, one.message.includes('assent txn edit')]),
+  ).toEqual([['no_worker', isAdvised]]);
 });
