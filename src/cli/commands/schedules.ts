@@ -79,7 +79,7 @@ function showSchedule(schedule: Schedule, view: View): Lines {
       }),
     ),
     view.section(
-      view.table(schedule.dropped ?? [], {
+      view.table(schedule.dropped, {
         'dropped run': ({ gid }) => gid,
         scheduled: ({ scheduledMs }) => timeText(scheduledMs),
       }),
@@ -87,7 +87,7 @@ function showSchedule(schedule: Schedule, view: View): Lines {
     view.next({
       'Resume it': paused !== null && `schedule resume ${shellQuote(id)}`,
       'Acknowledge what has not run':
-        Boolean(schedule.losses?.length) && `schedule acknowledge ${shellQuote(id)}`,
+        schedule.losses.length > 0 && `schedule acknowledge ${shellQuote(id)}`,
       'Fill the last gap': period && `schedule backfill ${shellQuote(id)} ${period}`,
       'See its runs': counts.started > 0 && `txn list --label ${shellQuote(`schedule=${id}`)}`,
     }),

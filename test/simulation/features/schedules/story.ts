@@ -167,7 +167,7 @@ export class ScheduleStory {
 
   /** The schedule is paused, and has no queue, so only its losses can be problems. */
   async #checkLosses(
-    { id, dropped = [], counts }: Schedule,
+    { id, dropped, counts }: Schedule,
     kinds: readonly string[],
   ): Promise<void> {
     for (const gid of this.#acknowledged.keys()) {
