@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { createWorkflow, FailureError, stripe } from '../../../../src/client/index.ts';
 import { Journal } from '../../../../src/engine/state/collections.ts';
 import { lateAdyen, latePayPal, lateStripe } from '../../../support/late-providers.ts';
+import { named } from '../typed-workflows/payouts.ts';
 import { ADYEN, ADYEN_PAYMENT, CARD, DEBIT, SOLD_OUT, shop } from './late-payments.ts';
 
 describe("a payment that fails after a saga's pivot", () => {
@@ -103,6 +104,26 @@ describe('the outcome is not none', () => {
     expect(await at.listed()).toEqual(['payment_reversed']);
   });
 
+  it("if a grandchild's refund fails", async () => {
+    const at = await shop();
+    const { preset, forward } = lateAdyen(at.cluster);
+    const payer = named('payer', (flow) =>
+      flow.call('pay', preset.payment({ payload: ADYEN_PAYMENT })),
+    );
+    const middle = named('middle', (flow) => flow.executeChild('payer', payer, null));
+    const root = named('root', async (flow) => {
+      await flow.executeChild('middle', middle, null);
+      throw new FailureError('sold out');
+    });
+    const worker = at.cluster.client.worker({ queue: 'shop', workflows: [root, middle, payer] });
+    await at.cluster.run(worker.start(root, null, { gid: 'g' }));
+    await at.cluster.skip('1m');
+    await forward('CANCEL_OR_REFUND', 'MOD2');
+    expect(await at.cluster.ended('g')).toMatchObject({ outcome: 'none' });
+    await forward('REFUND_FAILED', 'MOD2');
+    expect(await at.record()).toMatchObject({ outcome: 'unknown' });
+  });
+
   it("if a child's refund fails after the retention", async () => {
     const at = await shop();
     const { preset, forward } = lateAdyen(at.cluster);
@@ -178,6 +199,18 @@ describe('the list of problems', () => {
       if (listed.at(-1)?.length) await at.operator.acknowledge('g');
     }
     expect(listed).toEqual([['payment_reversed'], ['payment_reversed'], [], []]);
+  });
+
+  it('has a late dispute of a payment whose webhook came before its response', async () => {
+    const at = await shop();
+    const { preset, forward } = lateStripe(at.cluster);
+    await forward('payment_intent.succeeded', { id: 'pi_1' });
+    await at.saga([preset.saga.paymentIntent({ payload: CARD })]);
+    await at.cluster.skip('15d');
+    // Only a new record expires the webhooks that no step had named.
+    await forward('payment_intent.succeeded', { id: 'pi_foreign' });
+    await forward('charge.dispute.created', { payment_intent: 'pi_1' });
+    expect(await at.listed()).toEqual(['payment_reversed']);
   });
 
   it.each(['CANCELLATION', 'TECHNICAL_CANCEL'])("has Adyen's %s of a payment", async (type) => {

@@ -127,6 +127,19 @@ it("PV8: a child's cancellation goes ahead once its sibling's pivot is refused",
   expect([await statusOf(at, 'g~b'), at.count('/undo-hold')]).toEqual(['failed', 1]);
 });
 
+it("a parent's timeout does not stop an independent item after another has paid", async () => {
+  const at = await bank();
+  at.respond(200);
+  const item = named('item', async (flow, number) => {
+    if (number === 2) await flow.sleep('review', '5h');
+    await flow.call('pay', PIVOT);
+  });
+  const batch = named('root', (flow) => flow.fanOut('p', item, [1, 2], { independent: true }));
+  await at.start({ ...batch, timeout: '1h' }, item);
+  await at.cluster.skip('6h');
+  expect([await statusOf(at), at.count('/payout')]).toEqual(['succeed', 2]);
+});
+
 it("tryCancel stops an independent item that waits with its parent's timeout", async () => {
   const at = await bank();
   at.respond(200);
