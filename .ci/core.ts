@@ -1,14 +1,6 @@
 // The start of the list in suites.ts: the suites that every default run has.
 
-import {
-  ADAPTERS,
-  DATABASES,
-  DEPLOY,
-  LONG_TIMEOUTS,
-  SHARED_WORKERS,
-  SLOW,
-  UNIT,
-} from './projects.ts';
+import { ADAPTERS, DATABASES, LONG_TIMEOUTS, SHARED_WORKERS, SLOW, UNIT } from './projects.ts';
 import { conformance, deploy, inFolder, integration, type More, type Suite } from './suite.ts';
 
 export const JAVA: More = {
@@ -49,11 +41,13 @@ export const CORE: readonly Suite[] = [
     // The README's command must pass without a build.
     load: 'first',
   },
-  { name: 'slow', seconds: 130, projects: [SLOW], network: 'noPorts' },
+  { name: 'slow', seconds: 300, projects: [SLOW], network: 'noPorts' },
   {
-    name: 'adapters',
-    seconds: 320,
+    // Real disks, barriers and providers, and the proof that a call was not sent.
+    name: 'data-adapters',
+    seconds: 130,
     projects: [ADAPTERS],
+    files: ['engine', 'client', 'features', 'server/participants'].map((at) => `test/unit/${at}/`),
     needs: ['build', 'debian'],
   },
   {
@@ -105,27 +99,6 @@ export const CORE: readonly Suite[] = [
     seconds: 70,
     needs: ['debian', 'database-servers', 'orm-packages'],
   },
-  {
-    ...inFolder('host', 'test/sdk/host-application/'),
-    seconds: 30,
-    needs: ['build', 'debian', 'host-packages'],
-  },
-  {
-    name: 'blocks',
-    seconds: 70,
-    projects: [DEPLOY],
-    files: ['test/deploy/docs-blocks/'],
-    needs: [
-      'build',
-      'debian',
-      'helm',
-      'orm-packages',
-      'host-packages',
-      'go-drivers',
-      'java-libraries',
-      'python-packages',
-    ],
-  },
   integration(
     'recorded-data',
     110,
@@ -144,7 +117,7 @@ export const CORE: readonly Suite[] = [
   integration('client', 110, 'client/', {
     needs: ['build', 'debian'],
   }),
-  integration('operations', 90, 'operations/ features/jobs/'),
+  integration('operations', 200, 'operations/ features/jobs/'),
   integration(
     'features',
     50,

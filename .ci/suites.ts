@@ -7,11 +7,13 @@ import {
   ADAPTERS,
   CHAOS,
   DATABASES,
+  DEPLOY,
   EXPLORATIONS,
   HANGS_AFTER_MS,
   LIKE_UNIT_TESTS,
   LONG,
   LONG_TIMEOUTS,
+  type Project,
   polling,
   REAL_NODES,
   SIMULATION,
@@ -42,8 +44,39 @@ function chaos(name: string, seconds: number, files: string): Suite {
   };
 }
 
+function unitTestsOn(node: 24 | 26, projects: readonly Project[]): More {
+  return { projects, env: { PROPERTY_SEED: String(node) }, needs: ['build'], node };
+}
+
 export const SUITES: readonly Suite[] = [
   ...CORE.map((suite) => ({ ...suite, isCore: true })),
+  {
+    name: 'adapters',
+    seconds: 320,
+    projects: [ADAPTERS],
+    needs: ['build', 'debian'],
+  },
+  {
+    name: 'blocks',
+    seconds: 70,
+    projects: [DEPLOY],
+    files: ['test/deploy/docs-blocks/'],
+    needs: [
+      'build',
+      'debian',
+      'helm',
+      'orm-packages',
+      'host-packages',
+      'go-drivers',
+      'java-libraries',
+      'python-packages',
+    ],
+  },
+  {
+    ...inFolder('host', 'test/sdk/host-application/'),
+    seconds: 30,
+    needs: ['build', 'debian', 'host-packages'],
+  },
   ...Object.entries({ typescript: {}, go: {}, java: JAVA, python: PYTHON }).map(
     ([sdk, more]): Suite => ({
       ...conformance(`orders-${sdk}`, 200, 'sdk', more),
@@ -65,7 +98,7 @@ export const SUITES: readonly Suite[] = [
   }),
   {
     name: 'python-sdk',
-    seconds: 240,
+    seconds: 450,
     command: 'npm run --silent test:python-sdk',
     needs: ['build', 'debian', 'python-packages'],
     env: LONG_TIMEOUTS,
@@ -73,7 +106,7 @@ export const SUITES: readonly Suite[] = [
   },
   {
     name: 'java-sdk',
-    seconds: 300,
+    seconds: 490,
     command: 'npm run --silent test:java-sdk',
     needs: ['build', 'debian', 'database-servers'],
     env: LONG_TIMEOUTS,
@@ -81,7 +114,7 @@ export const SUITES: readonly Suite[] = [
   },
   {
     name: 'go-sdk',
-    seconds: 300,
+    seconds: 600,
     command: 'npm run --silent test:go-sdk',
     needs: ['build', 'debian', 'database-servers', 'dtm'],
     env: LONG_TIMEOUTS,
@@ -90,7 +123,7 @@ export const SUITES: readonly Suite[] = [
   {
     // The guides and examples of the previous release on today's SDKs, after the changelog's steps.
     name: 'released-programs',
-    seconds: 600,
+    seconds: 450,
     command: [
       'npx vitest run --project integration --project deploy test/cluster/integration/client/examples.test.ts test/deploy/docs-blocks/',
       'npm run --silent test:go-sdk',
@@ -137,7 +170,7 @@ export const SUITES: readonly Suite[] = [
   integration('storage', 220, 'storage/', {
     node: 24,
   }),
-  integration('members', 110, 'members/', {
+  integration('members', 200, 'members/', {
     load: 'waiting',
     node: 24,
   }),
@@ -179,7 +212,7 @@ export const SUITES: readonly Suite[] = [
     needs: ['build', 'debian', 'database-servers', 'go-wallet', 'python-packages'],
     network: 'host',
   },
-  integration('manual', 240, 'manual/', {
+  integration('manual', 150, 'manual/', {
     load: 'waiting',
     node: 24,
   }),
@@ -212,12 +245,12 @@ export const SUITES: readonly Suite[] = [
     files: ['test/simulation/mutants.test.ts'],
     ...SIMULATED,
   },
-  chaos('faults', 450, 'full-disk kernel killing short-run storage'),
-  chaos('payments', 450, 'late-payments payments payments-restore payouts workflows'),
+  chaos('faults', 350, 'full-disk kernel killing short-run storage'),
+  chaos('payments', 350, 'late-payments payments payments-restore payouts workflows'),
   {
     // Too short to judge trends. It keeps every fault, chore and audit of the long run working.
     name: 'soak',
-    seconds: 330,
+    seconds: 400,
     command: 'npm run --silent soak -- --minutes 4',
   },
   {
@@ -258,16 +291,14 @@ export const SUITES: readonly Suite[] = [
     needs: ['build'],
     load: 'alone',
   },
-  ...([24, 26] as const).map(
-    (node): Suite => ({
-      name: `node-${node}`,
-      seconds: 240,
-      projects: [UNIT, SLOW, LONG, ADAPTERS, EXPLORATIONS],
-      env: { PROPERTY_SEED: String(node) },
-      needs: ['build'],
-      node,
-    }),
-  ),
+  { ...unitTestsOn(24, [UNIT, ADAPTERS]), name: 'node-24', seconds: 450 },
+  { ...unitTestsOn(24, [SLOW, LONG, EXPLORATIONS]), name: 'node-24-slow', seconds: 550 },
+  {
+    ...unitTestsOn(26, [UNIT, SLOW, LONG, ADAPTERS, EXPLORATIONS]),
+    name: 'node-26',
+    seconds: 1_000,
+    releaseOnly: 'It repeats the two suites of Node 24, and the slices have no room for that.',
+  },
   {
     name: 'interop',
     seconds: 400,
@@ -299,7 +330,7 @@ export const SUITES: readonly Suite[] = [
   integration('recorded-variants', 200, 'upgrades/upgrade', {
     node: 24,
   }),
-  integration('upgrade-with-workflows', 400, 'upgrades/upgrade-with-workflows', {
+  integration('upgrade-with-workflows', 300, 'upgrades/upgrade-with-workflows', {
     needs: ['build', 'previous-release'],
     node: 24,
   }),

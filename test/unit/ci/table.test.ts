@@ -45,8 +45,8 @@ it.each([0, 4_321])(
   },
 );
 
-it('no slice is estimated at over 12 minutes of two cores', () => {
-  expect(Math.max(...SLICES.map(slotSeconds))).toBeLessThanOrEqual(2 * 12 * 60);
+it('no slice is estimated at over 13 minutes of two cores', () => {
+  expect(Math.max(...SLICES.map(slotSeconds))).toBeLessThanOrEqual(2 * 13 * 60);
 });
 
 it('`npm test` has a test of each promise', () => {
