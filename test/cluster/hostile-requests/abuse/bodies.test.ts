@@ -63,7 +63,9 @@ it('the key __proto__ in a map of gRPC is refused', async () => {
   const message = grpcSubmitOf(saga);
   message.write('__proto__', message.indexOf('xxprotoxx'));
   const error = await victim.submitByGrpc(message);
-  expect(error?.details).toContain('must not contain the key __proto__');
+  expect(error?.details).toMatchInlineSnapshot(
+    `"BranchHeaders must not contain the key __proto__"`,
+  );
   expect(error?.metadata.get('assent-code')).toEqual(['INVALID_REQUEST']);
   expect(await victim.statusOf(saga.gid)).toBeUndefined();
 });

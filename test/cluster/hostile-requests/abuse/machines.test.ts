@@ -13,6 +13,7 @@ import { runDataCommand } from '../../../../src/server/node/data/index.ts';
 import { EXIT, exitCodeOf } from '../../../../src/server/node/exit.ts';
 import type { MemoryFiles } from '../../../support/memory-files.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
+import { lineWith } from '../../../support/wording.ts';
 import { sourceOf, withSagas } from '../../../unit/engine/backup/fixture.ts';
 import {
   append,
@@ -186,8 +187,8 @@ it('a hostile file of settings is refused with its line, and nothing in it is ex
     '-c',
     file,
   ]);
-  expect([status, String(stderr)]).toEqual([
-    EXIT.config,
-    expect.stringMatching(/bomb.yml:5:.*an alias must stand for a single value/),
-  ]);
+  expect(status).toBe(EXIT.config);
+  expect(lineWith(String(stderr), 'bomb.yml:5:10:', { FILE: file })).toMatchInlineSnapshot(
+    `"FILE:5:10: an alias must stand for a single value"`,
+  );
 });

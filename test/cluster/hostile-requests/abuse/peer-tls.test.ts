@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect as connectPlain, createServer } from 'node:net';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
+import { REJECTIONS } from '../../../../src/server/tls/index.ts';
 import { heartbeat, introduce, lanes } from '../../../support/peer-fixture.ts';
 import { until } from '../../../unit/server/real-nodes.ts';
 import { heardUntilClosed } from '../../integration/lib/sockets.ts';
@@ -14,11 +15,13 @@ it('strangers at the peer port are closed and counted, and the connections of me
   const dialled = two.dialled.length;
   const say = (options: ConnectionOptions, bytes = hello()) =>
     heardUntilClosed(connect(one.port, host, { ...options, rejectUnauthorized: false }), bytes);
-  expect(await heardUntilClosed(connectPlain(one.port, host), hello())).toContain('only TLS');
-  expect(await say({})).toContain('none was shown');
-  expect(await say(other.peer)).toContain('not from a trusted CA');
-  expect(await say(own.client)).toContain('key usage');
-  expect(await say(own.api)).toContain('key usage');
+  expect(await heardUntilClosed(connectPlain(one.port, host), hello())).toContain(
+    REJECTIONS.plain_text,
+  );
+  expect(await say({})).toContain(REJECTIONS.no_certificate);
+  expect(await say(other.peer)).toContain(REJECTIONS.untrusted);
+  expect(await say(own.client)).toContain(REJECTIONS.wrong_purpose);
+  expect(await say(own.api)).toContain(REJECTIONS.wrong_purpose);
   expect(await say({ ...own.peer, maxVersion: 'TLSv1.2' })).toBe('');
   await expect
     .poll(one.rejected)

@@ -9,6 +9,7 @@ import {
 import { FRAME, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { encodeHello, type Lane } from '../../../../src/server/peer/handshake.ts';
 import { introduce, META, PeerFixture, snapshotOf } from '../../../support/peer-fixture.ts';
+import { thrownBy } from '../../../support/wording.ts';
 import { applyEntry, contents, StoreFixture } from '../../../unit/engine/store/harness.ts';
 import { dial } from './lib/victim.ts';
 
@@ -85,7 +86,9 @@ it('a snapshot that is cut, damaged, or not what was announced leaves the state 
   introduce(sender, 2, peer);
   const offer = (some: readonly Uint8Array[], meta: SnapshotMeta = source.meta) =>
     sender.network.sendSnapshot(2, { ...snapshotOf(some), meta });
-  await expect(offer(chunks.slice(0, -1))).rejects.toThrow('ended before its end');
+  expect(
+    await thrownBy(offer(chunks.slice(0, -1)), { code: 'snapshotRejected' }),
+  ).toMatchInlineSnapshot(`"StoreError: the snapshot stream ended before its end"`);
   await expect(offer(chunks.slice(0, 1), { ...source.meta, index: 10 })).rejects.toThrow(
     'not the snapshot that was announced',
   );

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { served } from '../../../support/guarded-callers.ts';
+import { fieldOf } from '../../../support/wording.ts';
 import { sagaOf, Victim } from './lib/victim.ts';
 
 const victim = new Victim();
@@ -12,7 +13,6 @@ const victim = new Victim();
 /** The first call is answered by `badly`. The node must let go of it, and go on to succeed by a later call. */
 async function expectRepeated(
   badly: (response: ServerResponse) => unknown,
-  words: string,
   options = {},
 ): Promise<void> {
   let first: ServerResponse | undefined;
@@ -25,8 +25,7 @@ async function expectRepeated(
   );
   const saga = sagaOf(url, { retry_interval: 1, ...options });
   const { text } = await victim.submit(saga);
-  expect(text).toContain(words);
-  expect(text).toContain('the transaction goes on');
+  expect(fieldOf(text, 'detail')).toMatchSnapshot();
   await victim.ask('/api/dtmsvr/resetNextCronTime', saga);
   await expect.poll(() => first?.destroyed).toBe(true);
   await expect.poll(() => victim.statusOf(saga.gid)).toBe('succeed');
@@ -36,11 +35,11 @@ it('an answer without an end is cut off after 1 MiB, and the call is repeated', 
   const endless: Readable = new Readable({
     read: () => void endless.push(Buffer.alloc(65_536, 'x')),
   });
-  return expectRepeated((response) => endless.pipe(response), 'over 1048576 bytes');
+  return expectRepeated((response) => endless.pipe(response));
 });
 
 it('an answer that stops after its headers times out, and its connection is closed', () =>
-  expectRepeated((response) => response.flushHeaders(), 'within 1000 ms', { request_timeout: 1 }));
+  expectRepeated((response) => response.flushHeaders(), { request_timeout: 1 }));
 
 it('the word FAILURE in data that a service echoes is a refusal, as it is for dtm', async () => {
   const { url } = await served(createServer((request, response) => request.pipe(response)));
@@ -52,10 +51,7 @@ it('the word FAILURE in data that a service echoes is a refusal, as it is for dt
 
 it('a compressed answer is not unpacked beyond the limit, and is no result', () => {
   const bomb = gzipSync(Buffer.alloc(16 * 1_024 * 1_024));
-  return expectRepeated(
-    (response) => response.setHeader('content-encoding', 'gzip').end(bomb),
-    'in a form that cannot be read',
-  );
+  return expectRepeated((response) => response.setHeader('content-encoding', 'gzip').end(bomb));
 });
 
 it('a traceparent that is garbage is passed on as it is', async () => {

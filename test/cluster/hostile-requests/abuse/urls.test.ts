@@ -16,6 +16,7 @@ import {
   served,
   trap,
 } from '../../../support/guarded-callers.ts';
+import { fieldOf, masked } from '../../../support/wording.ts';
 import { startCluster } from '../../../unit/server/real-nodes.ts';
 import { expectInvalid, grpcSubmitOf, sagaOf, Victim } from './lib/victim.ts';
 
@@ -82,7 +83,7 @@ describe('with the defaults', () => {
         createServer((_request, response) => response.writeHead(302, { location }).end()),
       );
       const saga = sagaOf(url);
-      expect((await victim.submit(saga)).text).toContain('a redirect that was not followed');
+      expect(fieldOf((await victim.submit(saga)).text, 'detail')).toMatchSnapshot();
       expect(await victim.statusOf(saga.gid)).toBe('submitted');
     }
     expect(denied.connections).toEqual([]);
@@ -112,7 +113,10 @@ describe('with the defaults', () => {
       `ipv4:${host}/X/Y`,
     ]) {
       const error = await victim.submitByGrpc(grpcSubmitOf(sagaOf(url)));
-      expect(error?.details).toContain('steps[0].action must be');
+      expect(error?.metadata.get('assent-code')).toEqual(['INVALID_REQUEST']);
+      expect(error?.details.replace(/".*/, 'URL')).toMatchInlineSnapshot(
+        `"steps[0].action must be empty, an http:// or https:// URL, or host:port/package.Service/Method, got URL"`,
+      );
     }
   });
 });
@@ -207,17 +211,23 @@ it('no port of any member can be a step, by any name or address', async () => {
   for (const host of [hostname(), '0x7f.2', ...addresses]) {
     for (const port of [own.httpPort, own.grpcPort, own.peerPort]) {
       const url = `http://${addressText({ host, port })}/api/dtmsvr/forceStop`;
-      expect(egress.rejectionOfUrl(url), url).toContain('is a port of this cluster');
+      expect(
+        masked(egress.rejectionOfUrl(url), { ADDRESS: new URL(url).host }),
+        url,
+      ).toMatchInlineSnapshot(
+        `"is refused by the egress policy: ADDRESS is a port of this cluster, of which only /api/ping may be called"`,
+      );
     }
   }
   const { submit } = nodes[0]!;
   for (const { httpPort, grpcPort, peerPort } of nodes.map(({ config }) => config.listen)) {
     for (const host of ['localhost', '0x7f.1', '127.0.0.1']) {
       for (const port of [httpPort, grpcPort, peerPort]) {
-        const { text } = await submit(
-          sagaOf(`http://${addressText({ host, port })}/api/dtmsvr/forceStop`),
+        const url = `http://${addressText({ host, port })}/api/dtmsvr/forceStop`;
+        const { text } = await submit(sagaOf(url));
+        expect(fieldOf(text, 'message', { ADDRESS: new URL(url).host })).toMatchInlineSnapshot(
+          `"steps[0].action is refused by the egress policy: ADDRESS is a port of this cluster, of which only /api/ping may be called"`,
         );
-        expect(text).toMatch(/action is refused .* is a port of this cluster/);
       }
     }
     const ping = `http://127.0.0.1:${httpPort}/api/ping`;

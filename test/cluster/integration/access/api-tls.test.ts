@@ -10,10 +10,11 @@ import { createClient } from '../../../../src/client/index.ts';
 import { HttpsServer } from '../../../../src/server/http/https.ts';
 import { Connections } from '../../../../src/server/listener/listening.ts';
 import { Metrics } from '../../../../src/server/metrics/index.ts';
-import { Certificates } from '../../../../src/server/tls/index.ts';
+import { Certificates, REJECTIONS } from '../../../../src/server/tls/index.ts';
 import { Keyring } from '../../../../src/server/tls/keyring.ts';
 import { holdTimers } from '../../../support/held-timers.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { masked } from '../../../support/wording.ts';
 import { certificatesWith, configWith, RecordingLog } from '../../../unit/server/fakes.ts';
 import { startCluster } from '../../../unit/server/real-nodes.ts';
 import { newAuthority, PemFiles } from '../lib/ca.ts';
@@ -41,9 +42,15 @@ describe('HTTPS', () => {
   it('tells clients why they are rejected', async () => {
     const { ask, httpPort } = await started();
     expect(await ask(own.client)).toMatch(/^HTTP\/1.1 200/);
-    expect(await ask({})).toMatch(/^HTTP\/1.1 401.*none was shown/s);
-    expect(await ask(other.client)).toMatch(/^HTTP\/1.1 401.*not from a trusted CA/s);
-    expect(await ask(own.api)).toMatch(/^HTTP\/1.1 401.*key usage/s);
+    for (const [options, reason] of [
+      [{}, REJECTIONS.no_certificate],
+      [other.client, REJECTIONS.untrusted],
+      [own.api, REJECTIONS.wrong_purpose],
+    ] as const) {
+      const answer = await ask(options);
+      expect(answer).toMatch(/^HTTP\/1.1 401/);
+      expect(answer).toContain(reason);
+    }
     expect(await heardUntilClosed(connectPlain(httpPort, host), REQUEST)).toContain(
       'write https://',
     );
@@ -201,9 +208,13 @@ describe('files that change', () => {
       return keyring.problem;
     };
     files.write(other.api);
-    expect(await problemAfter(-1)).toContain('is not valid before');
+    expect(masked(await problemAfter(-1))).toMatchInlineSnapshot(
+      `"tls.certificatesFile (TMP/FOLDER/cert) is not valid before TIME"`,
+    );
     expect(await problemAfter(1)).toBeUndefined();
-    expect(await problemAfter(31)).toContain('expired on');
+    expect(masked(await problemAfter(31))).toMatchInlineSnapshot(
+      `"tls.certificatesFile (TMP/FOLDER/cert) expired on TIME"`,
+    );
   });
 });
 
@@ -297,7 +308,9 @@ describe('a start is refused', () => {
     const flags = { ...strict, ...new PemFiles('tls', own.api).flags };
     const peers = { 'listen.peerHost': '0.0.0.0', 'security.insecurePeers': 'true' };
     expect(() => configWith(strict)).toThrow('set tls.certificatesFile');
-    expect(() => configWith({ ...flags, 'tls.apis': 'grpc' })).toThrow('leave tls.apis at both');
+    expect(() => configWith({ ...flags, 'tls.apis': 'grpc' })).toThrow(
+      /listen\.host.*security\.profile.*tls\.apis/,
+    );
     expect(() => configWith({ ...flags, ...peers })).toThrow('set peerTls.certificatesFile');
   });
 });

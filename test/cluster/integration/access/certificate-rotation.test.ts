@@ -8,6 +8,7 @@ import { Agent, request } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../../src/client/index.ts';
 import { ENDPOINTS } from '../../../../src/contract/index.ts';
+import { REJECTIONS } from '../../../../src/server/tls/index.ts';
 import { grpcMethods } from '../../../support/dtm-grpc.ts';
 import { freePorts } from '../../../support/free-ports.ts';
 import { newSeedDirectory } from '../../../support/seed-directory.ts';
@@ -137,12 +138,14 @@ it('no request fails while all certificates and their authority are replaced, an
   });
   for (const { node, former, client } of members) {
     // These clients were connected when their authority was dropped.
-    await expect.poll(() => former.http('late', steps).catch(String)).toMatch(/401.*trusted CA/);
+    await expect
+      .poll(() => former.http('late', steps).catch(String))
+      .toMatch(new RegExp(`401.*${REJECTIONS.untrusted}`));
     await expect(former.grpc('later', steps)).rejects.toThrow('UNAVAILABLE');
     const asPeer = { ...old.peer, host: '127.0.0.1', rejectUnauthorized: false };
     await expect
       .poll(() => heardUntilClosed(connect(node.config.listen.peerPort, asPeer), 'hello'))
-      .toContain('not from a trusted CA');
+      .toContain(REJECTIONS.untrusted);
 
     const shown = JSON.parse(await client.ask('/v1/certificates')) as unknown;
     const prints = (pem: string) => [{ fingerprint: new X509Certificate(pem).fingerprint256 }];

@@ -4,6 +4,7 @@ import { createServer, type RequestListener, request } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import { connect, createServer as createTcpServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { EGRESS_REJECTION } from '../../../../src/engine/targets/index.ts';
 import { guardedRequest } from '../../../../src/server/egress/index.ts';
 import { answerOk, startGrpcService } from '../../../support/grpc-service.ts';
 import {
@@ -14,6 +15,7 @@ import {
   served,
   trap,
 } from '../../../support/guarded-callers.ts';
+import { fieldOf, thrownBy } from '../../../support/wording.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 
 /** A service for each transport, all of which are called localhost. */
@@ -97,7 +99,9 @@ it('what a node fetches for itself obeys the policy, follows no redirect, and is
   const named = `http://login.test:${port}/echo`;
   expect((await fetch(named, { method: 'POST', body: 'code=7' })).body.toString()).toBe('code=7');
   expect((await fetch(`${url}/away`)).status).toBe(302);
-  await expect(fetch(`${url}/long`)).rejects.toThrow('exceeded max size');
+  await expect(fetch(`${url}/long`)).rejects.toMatchObject({
+    code: 'UND_ERR_RES_EXCEEDED_MAX_SIZE',
+  });
   settings.adopt({ 'egress.deny': '127.0.0.1' });
   for (const denied of [named, url]) await expect(fetch(denied)).rejects.toThrow('egress.deny');
   expect(connections).toHaveLength(3);
@@ -130,7 +134,9 @@ describe('a node', () => {
     await deny('127.0.0.1');
     expect((await saga('paid', url)).status).toBe(200);
     expect((await saga('not-paid', url)).text).toContain('egress.deny');
-    await expect(deny(',')).rejects.toThrow('not only commas');
+    expect(await thrownBy(deny(','), { status: 400 })).toMatchInlineSnapshot(
+      `"egress.deny must be empty or have entries, not only commas and spaces"`,
+    );
     await deny(null);
   });
 
@@ -176,7 +182,7 @@ describe('a node', () => {
     });
     await node.v1('POST /v1/settings', { values: { 'egress.deny': '127.0.0.0/8' } });
     const { status, text } = await node.submit({ ...tcc, wait_result: true });
-    expect([status, text]).toEqual([500, expect.stringContaining('refused by the egress policy')]);
+    expect([status, text]).toEqual([500, expect.stringContaining(EGRESS_REJECTION)]);
     expect(connections).toEqual([]);
     const metric = 'assent_egress_refusals_total{stage="call",check="deny",result="denied"}';
     expect(await node.metric(metric)).toBeGreaterThan(0);
@@ -215,8 +221,8 @@ describe('a node', () => {
         payloads: ['\n\x08smuggled\x12\x03tcc'],
       }),
     ]);
-    for (const { text } of answers)
-      expect(text).toMatch(/is a step of a transaction.*the transaction goes on/);
+    for (const { text } of answers) expect(text).toMatch(/OWN_CALL|PERMISSION_DENIED/);
+    expect(answers.map(({ text }) => fieldOf(text, 'detail'))).toMatchSnapshot();
     expect((await node.get('/api/dtmsvr/query?gid=smuggled')).text).toContain('"transaction":null');
     expect((await saga('ping', `${url}/api/ping`)).status).toBe(200);
   });

@@ -6,19 +6,26 @@ import { createServer as createTlsServer } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../../src/base/system.ts';
 import { mutualTls, plainTcp, probe } from '../../../../src/server/peer/index.ts';
+import { REJECTIONS } from '../../../../src/server/tls/index.ts';
 import { lanes, snapshotOf } from '../../../support/peer-fixture.ts';
+import { masked } from '../../../support/wording.ts';
 import { certificatesWith } from '../../../unit/server/fakes.ts';
 import { startCluster, until } from '../../../unit/server/real-nodes.ts';
 import { PemFiles } from '../lib/ca.ts';
 import { heardUntilClosed, trickleUntilClosed } from '../lib/sockets.ts';
 import { hello, host, limits, open, other, own, pair } from '../lib/tls-peers.ts';
 
+const unreachable = (reason: string) => ({
+  kind: 'unreachable',
+  reason: expect.stringContaining(reason) as unknown,
+});
+
 it('a certificate of the right authority and purpose is rejected for its name', async () => {
   const one = await open(1);
   const tls = certificatesWith(one.files.flags).peer!;
   const sockets = mutualTls({ ...tls, peerNames: ['*.assent-peer'] }, 'require', limits);
   const found = await probe({ sockets, clock: systemClock, limits }, { host, port: one.port });
-  expect(JSON.stringify(found)).toMatch(/unreachable.*none of the names/);
+  expect(found).toMatchObject(unreachable(REJECTIONS.wrong_name));
   expect(one.refusals).toEqual([]);
 });
 
@@ -29,13 +36,13 @@ it('a node says nothing to an impostor, and one without TLS learns what it lacks
     socket.on('data', (chunk) => heard.push(chunk)).on('error', () => undefined);
   });
   await once(impostor.listen(0, host), 'listening');
-  const probed = async (sockets: typeof one.sockets, { port }: { port: number }) =>
-    JSON.stringify(await probe({ sockets, clock: systemClock, limits }, { host, port }));
+  const probed = (sockets: typeof one.sockets, { port }: { port: number }) =>
+    probe({ sockets, clock: systemClock, limits }, { host, port });
   const found = await probed(one.sockets, impostor.address() as AddressInfo);
   await once(impostor.close(), 'close');
-  expect(found).toMatch(/unreachable.*not from a trusted CA/);
+  expect(found).toMatchObject(unreachable(REJECTIONS.untrusted));
   expect(heard).toEqual([]);
-  expect(await probed(plainTcp(), one)).toMatch(/unreachable.*only TLS/);
+  expect(await probed(plainTcp(), one)).toMatchObject(unreachable(REJECTIONS.plain_text));
 });
 
 it('handshakes that never end make room for newer ones, and have a deadline', async () => {
@@ -73,7 +80,9 @@ it('a node is cut off in both directions when its authority is dropped, but cann
   const [one, two] = await pair({ ...own.peer, ca }, { ...other.peer, ca });
   one.files.write({ ca: other.peer.ca });
   one.certificates.reload();
-  expect(one.certificates.peer?.keyring.problem).toContain('is not signed by a root CA');
+  expect(masked(one.certificates.peer?.keyring.problem)).toMatchInlineSnapshot(
+    `"peerTls.certificatesFile (TMP/FOLDER/cert) is not signed by a root CA in TMP/FOLDER/ca"`,
+  );
   one.files.write({ ca: own.peer.ca });
   one.certificates.reload();
   await until(async () => lanes(one, 2).length + lanes(two, 1).length === 0);

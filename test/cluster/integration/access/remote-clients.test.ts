@@ -2,7 +2,9 @@
 
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { EGRESS_REJECTION } from '../../../../src/engine/targets/index.ts';
 import { served, trap } from '../../../support/guarded-callers.ts';
+import { fieldOf } from '../../../support/wording.ts';
 import { type RealCluster, startCluster } from '../../../unit/server/real-nodes.ts';
 
 const LISTED = '10.8.1.1';
@@ -36,7 +38,10 @@ const saga = (gid: string, action: string) => ({
 it('a stranger is told both remedies, and never FAILURE', async () => {
   const { status, text } = await send('10.9.1.1', 'submit', saga('stranger', ''));
   expect(status).toBe(401);
-  expect(text).toMatch(/Send a token.*10\.9\.1\.1|10\.9\.1\.1.*Send a token/);
+  expect(fieldOf(text, 'message')).toMatchInlineSnapshot(
+    `"this request has no credentials, and comes from 10.9.1.1. Send a token, or add that address to security.trustedNetworks on every node"`,
+  );
+  expect(text).toContain('10.9.1.1');
   expect(text).toContain('security.trustedNetworks');
   expect(text).not.toContain('FAILURE');
   expect((await send(undefined, 'query?gid=stranger')).text).toContain('"transaction":null');
@@ -58,7 +63,14 @@ it('a listed client cannot name a loopback service', async () => {
     await send(LISTED, 'prepare', { ...saga('msg', ''), trans_type: 'msg', query_prepared: url }),
     await send(LISTED, `subscribe?topic=t&url=${url}`),
   ];
-  for (const { text } of answers) expect(text).toContain('closed to a client on another machine');
+  expect(answers.map(({ text }) => fieldOf(text, 'message'))).toMatchInlineSnapshot(`
+    [
+      "steps[0].action is refused by the egress policy: 127.0.0.1:PORT is loopback, which is closed to a client on another machine unless egress.allow names it",
+      "confirm is refused by the egress policy: 127.0.0.1:PORT is loopback, which is closed to a client on another machine unless egress.allow names it",
+      "query_prepared is refused by the egress policy: 127.0.0.1:PORT is loopback, which is closed to a client on another machine unless egress.allow names it",
+      "url is refused by the egress policy: 127.0.0.1:PORT is loopback, which is closed to a client on another machine unless egress.allow names it",
+    ]
+  `);
   expect(connections).toEqual([]);
 });
 
@@ -76,7 +88,7 @@ it("a listed client's start on commit is checked again when it calls", async () 
   await send(LISTED, 'submit', { gid: 'start', trans_type: 'msg', wait_result: true });
   await expect
     .poll(async () => (await send(undefined, 'query?gid=started')).text)
-    .toContain('refused by the egress policy');
+    .toContain(EGRESS_REJECTION);
   expect(calls).toBe(0);
 });
 
@@ -100,6 +112,6 @@ it('egress.allow opens the loopback service that it names, and the call checks t
   expect((await send(LISTED, 'registerBranch', branch)).status).toBe(200);
   await node!.v1('POST /v1/settings', { values: { 'egress.allow': null } });
   const { text } = await send(LISTED, 'submit', { ...tcc, wait_result: true });
-  expect(text).toContain('refused by the egress policy');
+  expect(text).toContain(EGRESS_REJECTION);
   expect(connections).toEqual([]);
 });

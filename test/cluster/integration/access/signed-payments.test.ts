@@ -17,10 +17,12 @@ import {
   generateWorkerKeys,
   typed,
 } from '../../../../src/client/index.ts';
+import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { assent } from '../../../support/command.ts';
 import { listen } from '../../../support/frameworks.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
 import { ANY_2XX, WITH_KEY } from '../../../support/outcomes.ts';
+import { masked } from '../../../support/wording.ts';
 import { folderWith, service } from '../../../unit/server/participants/credentials/fixture.ts';
 
 const LONG_WAIT = { timeout: 30_000 };
@@ -148,7 +150,19 @@ async function startShop() {
       },
     ).express,
   );
-  const shown = (gid: string) => expect.poll(() => node.run(`txn show ${gid} --json`), LONG_WAIT);
+  /** What the transaction has recorded of its first call that was answered with 401. */
+  const shown = async (gid: string): Promise<string> => {
+    const rejected = async () => {
+      const { rows } = JSON.parse(
+        await node.run(`txn show ${gid} --json`),
+      ) as ResponseOf<'GET /v1/transactions/{gid}'>;
+      return rows
+        .flatMap(({ attempts }) => attempts)
+        .find(({ errorKind }) => errorKind === 'http_401');
+    };
+    await expect.poll(rejected, LONG_WAIT).toBeDefined();
+    return masked((await rejected())?.answer);
+  };
   return { provider, node, client, clientOf, url, order, worker, booked, signatures, shown };
 }
 
@@ -176,9 +190,13 @@ it("the shop's own calls pass, and nobody else moves its money", async () => {
   const submit = (gid: string, action: string) =>
     ads.saga({ gid, branchHeaders: overheard }).add({ action, compensate: '', payload }).submit();
   await submit('ads-wallet', `${url}/refund`);
-  await shown('ads-wallet').toContain('ads is not among the allowed callers');
+  expect(await shown('ads-wallet')).toMatchInlineSnapshot(
+    `"POST /refund answered 401; only 200 means done: {"code":"SIGNATURE_REJECTED","message":"ads is not among the allowed callers"}"`,
+  );
   await submit('ads-card', `${provider.url}/v1/refunds`);
-  await shown('ads-card').toContain('they are not for ads');
+  expect(await shown('ads-card')).toMatchInlineSnapshot(
+    `"POST /v1/refunds answered 401 (the credentials of the target were withheld, because they are not for ads): {"id":"ch_1"}"`,
+  );
 
   // An operator would choose whom the shop refunds.
   const step = { action: `${url}/nowhere`, compensate: `${url}/refund` };
@@ -213,7 +231,9 @@ it("the shop's own calls pass, and nobody else moves its money", async () => {
     }),
   });
   expect(workflow.status).toBe(200);
-  await shown('mail-order').toContain('mail is not among the allowed callers');
+  expect(await shown('mail-order')).toMatchInlineSnapshot(
+    `"POST /callback answered 401; only 200 means done: {"code":"SIGNATURE_REJECTED","message":"mail is not among the allowed callers"}"`,
+  );
 
   // The profile is `open`, so an unauthenticated client can subscribe.
   for (const [topic, target] of Object.entries({ wallet: url, card: `${provider.url}/v1` })) {
@@ -221,8 +241,12 @@ it("the shop's own calls pass, and nobody else moves its money", async () => {
     expect((await fetch(`${node.url}/api/dtmsvr/subscribe?${query}`)).status).toBe(200);
     await client.msg({ gid: topic }).addTopic(topic, payload).submit();
   }
-  await shown('wallet').toContain(':anonymous is not among the allowed callers');
-  await shown('card').toContain('not for shop together with :anonymous');
+  expect(await shown('wallet')).toMatchInlineSnapshot(
+    `"POST /refund answered 401; only 200 means done: {"code":"SIGNATURE_REJECTED","message":":anonymous is not among the allowed callers"}"`,
+  );
+  expect(await shown('card')).toMatchInlineSnapshot(
+    `"POST /v1/refund answered 401 (the credentials of the target were withheld, because they are not for shop together with :anonymous): {"id":"ch_1"}"`,
+  );
 
   expect(booked).toEqual(['sale action -5', 'sale compensate 5']);
   expect(provider.account.accepted).toEqual([]);
@@ -257,7 +281,11 @@ it('a workflow is refunded after all secrets have rotated, and none has leaked',
   // What the provider has got opens nothing at the shop, neither from the worker nor from the node.
   for (const { headers, url: path } of provider.seen) {
     const signature = { 'assent-signature': String(headers['assent-signature']) };
-    expect(await post(`${url}/refund`, signature), path).toMatch(/^401 .*not in the audience/);
+    const answer = await post(`${url}/refund`, signature);
+    expect(answer, path).toMatch(/^401 /);
+    expect(masked(answer), path).toMatchInlineSnapshot(
+      `"401 {"code":"SIGNATURE_REJECTED","message":"the call was signed for http://127.0.0.1:PORT, which is not in the audience"}"`,
+    );
   }
   expect(booked).toHaveLength(2);
 

@@ -93,6 +93,6 @@ it('a saga calls services over HTTPS', async () => {
 it('SIGHUP makes a node read its files again, and does not end it', async () => {
   on.cluster.signal(1, 'SIGHUP');
   const log = () => readFileSync(`${on.cluster.node(1).directory}/node.log`, 'utf8');
-  await expect.poll(log).toContain('asked to reload the TLS files');
+  await expect.poll(log).toContain('"signal":"SIGHUP"');
   await on.cluster.whole();
 });

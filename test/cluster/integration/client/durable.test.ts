@@ -18,6 +18,7 @@ import {
 import { assent } from '../../../support/command.ts';
 import { until } from '../../../support/local-cluster.ts';
 import { ANY_2XX } from '../../../support/outcomes.ts';
+import { timeless, wordingOf } from '../../../support/wording.ts';
 import { threeNodes } from '../lib/fixture.ts';
 
 const on = threeNodes();
@@ -155,29 +156,40 @@ it('names a wrong callback URL at the first start', async () => {
   expect(calls.has(gid)).toBe(false);
 }, 60_000);
 
+const command = (line: string) => assent(line, { ASSENT_ENDPOINTS: on.cluster.node(2).url });
+const json = async (line: string): Promise<unknown> =>
+  JSON.parse((await command(`${line} --json`)).stdout);
 const cli = async (line: string) => {
-  const { stdout, stderr } = await assent(line, { ASSENT_ENDPOINTS: on.cluster.node(2).url });
+  const { stdout, stderr } = await command(line);
   return stdout + stderr;
 };
 
 it('shows an operator the wait, takes a signal, and blames the service that fails', async () => {
   const { handle, gid } = await waiting();
   failing.add(`${gid} charge`);
-  expect(await cli('stuck')).toContain('Nothing is stuck');
+  expect(await json('stuck')).toMatchObject({ groups: [] });
   expect(await cli(`txn explain ${gid}`)).toMatch(
     /waits for the signal approval; the wait times out in 10 min/,
   );
-  expect(await cli(`txn retry ${gid} --yes`)).toContain('does not wait for a call');
-  expect(await cli(`txn signal ${gid} aproval`)).toContain('NOT waiting');
-  expect(await cli(`txn signal ${gid} approval --data yes`)).toContain('data is not valid JSON');
+  expect(
+    await wordingOf(command(`txn retry ${gid} --yes`), 0, { GID: gid }),
+  ).toMatchInlineSnapshot(`
+    "Nothing changes, because it does not wait for a call.
+
+    Follow it: assent txn show GID"
+  `);
+  expect(await json(`txn signal ${gid} aproval`)).toMatchObject({ changed: true, awaited: false });
+  expect(await wordingOf(command(`txn signal ${gid} approval --data yes`), 2)).toMatch(
+    /\bdata\b.*JSON.*BAD_REQUEST/s,
+  );
   await cli(`txn signal ${gid} approval --data true`);
   await expect
     .poll(() => cli(`txn show ${gid}`))
     .toMatch(/approval +signal +failed.*expected object/s);
 
   const approve = `txn signal ${gid} approval --data {"approved":true}`;
-  expect(await cli(approve)).toContain('which was waiting for it');
-  expect(await cli(approve)).toContain('has this signal already');
+  expect(await json(approve)).toMatchObject({ changed: true, awaited: true });
+  expect(await json(approve)).toMatchObject({ changed: false });
   await expect
     .poll(() => cli('stuck'))
     .toMatch(/http_503 +1 .*order +charge +answered 503: the ledger/s);
@@ -241,7 +253,11 @@ it('shows where a step has thrown, and lets an operator record its result', asyn
     /Stack trace of charge action, try 1:\n {2}at decline \(.*durable.test.ts:\d+:\d+\)\n {2}at /,
   );
   const resolve = `txn resolve ${gid} charge action --response {"id":"ch_1"} --reason booked`;
-  expect(await cli(`${resolve} --dry-run`)).toMatch(/counts as a success/);
+  expect(
+    timeless(await wordingOf(command(`${resolve} --dry-run`), 0, { GID: gid })),
+  ).toMatchInlineSnapshot(
+    `"This would happen: The action of branch charge counts as a success, and is not run again. The workflow goes on with this result. Warning: Its work must have been done, and be noted in the barrier of the service, or a compensation finds nothing to undo. Warning: The function gets the response as the result of the step. One that does not fit its schema leaves the workflow stuck, until you record another. Warning: An earlier attempt may still reach the service. If one is running and brings a result, that stands instead. This was a dry run. Nothing was changed."`,
+  );
   expect((await handle.status()).status).toBe('running');
   await cli(`${resolve} --yes`);
   expect(await handle.result()).toEqual({ id: 'ch_1' });
@@ -267,7 +283,7 @@ it('gives an operator the URL and the key of a call with an unknown outcome, and
   expect(explained).toContain(`The URL is ${url}\n`);
   const [, key] = /The idempotency key is ([\da-f-]{36})\n/.exec(explained) ?? [];
   const shown = await cli(`txn show ${gid}`);
-  expect(shown).toContain(`Idempotency key of charge action: ${key}\n`);
+  expect(shown).toContain(`charge action: ${key}\n`);
   expect(shown).toMatch(/charge +action +unknown +\d+ +- /);
   await cli(`txn resolve ${gid} charge action --outcome refused --reason declined --yes`);
   await expect(handle.result()).rejects.toMatchObject({ kind: 'refused' });

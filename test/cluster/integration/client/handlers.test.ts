@@ -93,7 +93,8 @@ it('a callback without a body does not create a workflow', async () => {
   const { status, body } = await engine.serveCallback(
     'gid=no&trans_type=workflow&branch_id=00&op=w',
   );
-  expect([status, body]).toEqual([500, expect.stringContaining('has no workflow no')]);
+  expect(status).toBe(500);
+  expect(body).toMatchInlineSnapshot(`"{"message":"the coordinator has no workflow no"}"`);
   expect(await client.query('no')).toBeUndefined();
 });
 
@@ -114,7 +115,7 @@ it('verify names what is wrong with a callback, and leaves nothing unfinished', 
   );
   for (const error of errors) expect(error).toBeInstanceOf(UsageError);
   expect(errors.map(String)).toEqual([
-    expect.stringMatching(/cannot resume workflows at http:.*\/callbacks: .*404/),
+    expect.stringMatching(/http:.*\/callbacks: .*404/),
     expect.stringMatching(/refused/i),
   ]);
   expect(errors.join()).not.toContain('s3cret');

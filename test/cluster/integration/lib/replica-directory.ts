@@ -46,16 +46,17 @@ export function freshDirectoryForEach(): void {
 }
 
 interface Opened extends Storage {
-  readonly said: readonly string[];
+  /** The fields of each log line. */
+  readonly logged: readonly unknown[];
   readonly fatal: readonly Error[];
   close(): Promise<void>;
 }
 
 export async function openIt(files: Files = new NodeFiles(), where = directory): Promise<Opened> {
-  const said: string[] = [];
+  const logged: unknown[] = [];
   const fatal: Error[] = [];
   const kvs: OrderedKv[] = [];
-  const say = (_fields: unknown, message: string): void => void said.push(message);
+  const say = (fields: unknown): void => void logged.push(fields);
   const level = new LevelKvOpener(STORE);
   // What a dead process leaves locked is free again.
   const release = async (): Promise<void> => {
@@ -84,7 +85,7 @@ export async function openIt(files: Files = new NodeFiles(), where = directory):
       await storage.log.close();
     };
     open.push(close);
-    return { ...storage, said, fatal, close };
+    return { ...storage, logged, fatal, close };
   } catch (error) {
     await release();
     throw error;

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FRAME, makeFrame } from '../../../../src/server/peer/frames.ts';
 import { freePorts } from '../../../support/free-ports.ts';
+import { thrownBy } from '../../../support/wording.ts';
 import {
   type RealCluster,
   type RealNode,
@@ -40,6 +41,13 @@ async function three(): Promise<readonly [RealNode, RealNode, RealNode]> {
   const [one, other] = cluster.nodes.filter((node) => node !== leader);
   return [leader, one!, other!];
 }
+
+const refusalOf = (former: RealNode): Promise<string> =>
+  thrownBy(
+    cluster.startAnother({}, former),
+    { code: 'DATA_REFUSED' },
+    { DATA: former.config.node.dataDir },
+  );
 
 async function single(): Promise<RealNode> {
   cluster = await startCluster([1]);
@@ -79,7 +87,9 @@ describe('a node that has lost its data', () => {
     const waiting = await cluster.startAnother(JOIN);
     await waiting.node.stop();
     writeFileSync(join(waiting.config.node.dataDir, 'state-0'), '');
-    await expect(cluster.startAnother({}, waiting)).rejects.toThrow('neither formatted nor empty');
+    expect(await refusalOf(waiting)).toMatchInlineSnapshot(
+      `"DATA is neither formatted nor empty (it holds state-0); only a node with an empty directory can join a cluster"`,
+    );
   });
 });
 
@@ -92,7 +102,9 @@ describe('a removed node', () => {
       leaderId: 2,
     });
     await first.removed;
-    await expect(cluster.startAnother({}, first)).rejects.toThrow('was removed from the cluster');
+    expect(await refusalOf(first)).toMatchInlineSnapshot(
+      `"this node was removed from the cluster, in which it was node 1. To use its machine again, empty DATA, start it with cluster.join, and add it as a new member"`,
+    );
     expect((await second.submit(saga('after'))).status).toBe(200);
   });
 

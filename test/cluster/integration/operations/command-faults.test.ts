@@ -18,7 +18,7 @@ import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { AUDIT_LOG } from '../../../../src/engine/admin/index.ts';
 import { assent, launch } from '../../../support/command.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
-import { wordingOf } from '../../../support/wording.ts';
+import { lineWith, wordingOf } from '../../../support/wording.ts';
 import { ADMIN_TOKEN } from '../../../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { Participant } from '../lib/participant.ts';
@@ -170,7 +170,14 @@ describe('audit verify', () => {
     const lines = whole.toString().trim().split('\n');
     const last = JSON.parse(lines.pop()!) as AuditRecord;
     writeFileSync(file, lines.join('\n'));
-    expect((await assent(`audit verify ${file}`)).stdout).toContain('the end is truncated');
+    const cut = await assent(`audit verify ${file} --json`);
+    const [{ state, problem }] = (
+      JSON.parse(cut.stdout) as { copies: [{ state: string; problem: string }] }
+    ).copies;
+    expect([cut.code, state]).toEqual([5, 'broken']);
+    expect(problem.replace(/\d+/g, 'N')).toMatchInlineSnapshot(
+      `"the end is truncated: it stops at record N of N"`,
+    );
     writeFileSync(file, [...lines, JSON.stringify(forged(last))].join('\n'));
     expect((await assent(`audit verify ${file}`)).code).toBe(0);
     expect((await assent(`audit verify ${file} --head ${head}`)).code).toBe(5);
@@ -326,7 +333,9 @@ describe('on a terminal', () => {
     });
     await expect.poll(() => running.seen.stderr).toMatch(/[░█] \d+% +\d of 1 changed/);
     const { code, stderr } = await running.interrupt();
-    expect(stderr).toMatch(/The job continues.*assent job watch slow/);
+    expect(lineWith(stderr, 'assent job watch slow').replace(/\d+/g, 'N')).toMatchInlineSnapshot(
+      `"hint: The job continues (N of N changed, N skipped, N failed). Use "assent job watch slow" or "assent job stop slow"."`,
+    );
     expect(code).toBe(130);
   });
 

@@ -7,7 +7,7 @@ import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { assent, launch } from '../../../support/command.ts';
-import { wordingOf } from '../../../support/wording.ts';
+import { lineWith, masked, timeless, wordingOf } from '../../../support/wording.ts';
 import { ADMIN_TOKEN } from '../../../unit/server/access/authorizers.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { newAuthority } from '../lib/ca.ts';
@@ -80,9 +80,10 @@ it('a wrong path is shown with the ways to put it right, and a warning only once
   expect(await said('txn explain g410')).toMatch(
     /\/410 .*txn edit .* g410 02 action .*txn resolve/,
   );
-  expect(
-    await said(`txn edit g410 02 action --url http://${host}/200 --reason r --dry-run`),
-  ).toContain(`/200 in the place of http://${host}/410.`);
+  const edit = `txn edit g410 02 action --url http://${host}/200 --reason r --dry-run`;
+  expect(timeless(await wordingOf(run(edit), 0))).toMatchInlineSnapshot(
+    `"This would happen: The action of branch 02 gets another URL, at http://127.0.0.1:PORT. All other calls keep theirs. The transaction is tried again now. It calls http://127.0.0.1:PORT/200 in the place of http://127.0.0.1:PORT/410. Warning: A call to the old URL may have taken effect. Unless both URLs share a barrier, the work can be done twice. This was a dry run. Nothing was changed."`,
+  );
   expect(await wordingOf(run('txn resolve g410 01 action --reason r --yes'), 0)).toMatchSnapshot();
   const { keyboard, ended } = launch('txn resolve g410 02 action --reason r', environment, {
     isTTY: true,
@@ -109,7 +110,9 @@ it('top counts the groups that it leaves out, and ends at q and at Ctrl-C', asyn
 it('an error response is shown by its body, and an explanation says where to read it', async () => {
   await stick(500);
   await expect.poll(() => said('stuck --wide')).toContain(' answered 500: {}');
-  expect(await said('txn explain g500')).toContain('See the error: assent txn show g500');
+  expect(
+    lineWith((await run('txn explain g500')).stdout, 'assent txn show g500'),
+  ).toMatchInlineSnapshot(`"See the error:  assent txn show g500"`);
 });
 
 it('a retry names the open circuit or the pause that holds it back', async () => {
@@ -148,7 +151,10 @@ it('the scripts send a token that is asked for, and refuse TLS before they touch
   write('tls:\n  certificatesFile: /a.pem');
   for (const script of ['restart.sh', 'status.sh', 'up.sh', 'start.sh new-1']) {
     const { code, output } = await scripts.attempt(script);
-    expect(output).toContain('speak only plain HTTP');
+    const names = { DATA: scripts.data, SCRIPT: script.split(' ')[0]! };
+    expect(masked(output, names)).toMatchInlineSnapshot(
+      `"SCRIPT: nothing was done, because DATA/node-1/node.yaml turns on TLS, and these scripts speak only plain HTTP; see docs/operations/certificates.md"`,
+    );
     expect(code).toBe(1);
   }
   write('tls: { certificatesFile: "" }\npeerTls:\n  certificatesFile: /a.pem');
@@ -164,11 +170,12 @@ it('a rolling restart says that a node wants a token', async () => {
   const { httpPort } = strict.nodes[0]!.config.listen;
   const scripts = await ScriptCluster.create();
   onTestFinished(() => scripts.destroy());
+  const line = `node cluster/health.mjs 0 1,${httpPort},0,${process.pid},node-1`;
+  let output = '';
   await expect
-    .poll(
-      async () =>
-        (await scripts.attempt(`node cluster/health.mjs 0 1,${httpPort},0,${process.pid},node-1`))
-          .output,
-    )
-    .toContain('node 1 needs an admin token in ASSENT_TOKEN');
+    .poll(async () => (output = (await scripts.attempt(line)).output))
+    .toContain('ASSENT_TOKEN');
+  expect(masked(output)).toMatchInlineSnapshot(
+    `"node 1 needs an admin token in ASSENT_TOKEN; no node leads"`,
+  );
 });

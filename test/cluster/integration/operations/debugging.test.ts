@@ -11,6 +11,7 @@ import type { OutputOf } from '../../../../src/contract/command.ts';
 import { assent } from '../../../support/command.ts';
 import { trap } from '../../../support/guarded-callers.ts';
 import { IdentityProvider } from '../../../support/identity-provider.ts';
+import { masked } from '../../../support/wording.ts';
 import { ADMIN_TOKEN, bearer } from '../../../unit/server/access/authorizers.ts';
 import { ADMIN, send } from '../../../unit/server/access/clients.ts';
 import { type RealNode, startCluster, until } from '../../../unit/server/real-nodes.ts';
@@ -150,15 +151,22 @@ it('without a majority, levels change and a bundle is saved that says what is mi
   const two = await cluster.startAnother(apart, leader);
 
   const [changed, bundle, shown] = await Promise.all([
-    run('log level raft=debug', one),
+    run('log level raft=debug --json', one),
     bundleAt(one, '--timeout 1s'),
-    run('log show', one, two),
+    run('log show --json', one, two),
   ]);
+  const unanswered = ({ stdout }: { stdout: string }) =>
+    (JSON.parse(stdout) as { nodes: { nodeId: number; problem: string | null }[] }).nodes.filter(
+      ({ problem }) => problem !== null,
+    );
   expect(changed.code).toBe(8);
-  expect(changed.stdout).toContain(`Node ${two.id} is missing: it does not answer node ${one.id}.`);
+  const ofTwo = unanswered(changed).find(({ nodeId }) => nodeId === two.id);
+  expect(masked(ofTwo?.problem, { ASKED: String(one.id) })).toMatchInlineSnapshot(
+    `"it does not answer node ASKED"`,
+  );
   expect(one.logger.levels.allows('raft', 'debug')).toBe(true);
   expect(hasLogged(one, { to: 'raft=debug' })).toBe(true);
-  expect(shown.stdout.match(/Node \d is missing/g)).toEqual([`Node ${gone.id} is missing`]);
+  expect(unanswered(shown)).toMatchObject([{ nodeId: gone.id }]);
   expect(bundle.code).toBe(8);
   expect(bundle.missing).toEqual(
     expect.arrayContaining([`node-${two.id}`, `node-${gone.id}`, 'cluster/stuck']),

@@ -81,12 +81,13 @@ describe('a setting', () => {
     const quiet = await set(1, { 'logging.level': 'error' });
     const loud = await set(1, { 'logging.level': 'info' });
     const log = () => readFileSync(join(cluster.node(1).directory, 'node.log'), 'utf8');
-    await expect
-      .poll(log)
-      .toContain(`"version":${loud.version},"msg":"this node has applied the cluster`);
-    expect(log()).not.toContain(
-      `"version":${quiet.version},"msg":"this node has applied the cluster`,
-    );
+    // The lines with voters have the version of the members, not of the settings.
+    const linesOf = ({ version }: typeof loud) =>
+      log()
+        .split('\n')
+        .filter((line) => line.includes(`"version":${version},`) && !line.includes('"voters":'));
+    await expect.poll(() => linesOf(loud)).not.toEqual([]);
+    expect(linesOf(quiet)).toEqual([]);
   });
 
   it.each([

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { createClient, createWorkflow } from '../../../../src/client/index.ts';
 import { assent, type Ran } from '../../../support/command.ts';
 import { WITH_KEY } from '../../../support/outcomes.ts';
-import { wordingOf } from '../../../support/wording.ts';
+import { timeless, wordingOf } from '../../../support/wording.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { saga } from '../lib/client.ts';
 import { ONGOING, Participant } from '../lib/participant.ts';
@@ -55,6 +55,15 @@ async function listed(): Promise<readonly string[]> {
     .map(({ kind, subject }) => `${kind} ${subject}`);
 }
 
+/** Like `said`, for a command that must print the messages of an area's problems. */
+async function reportedBy(line: string, area: string): Promise<string> {
+  const output = timeless(await said(line));
+  const { problems } = await node.v1('GET /v1/problems', {});
+  for (const { message } of problems.filter((one) => one.area === area))
+    expect(output).toContain(timeless(message));
+  return output;
+}
+
 it('a kept key and stopped schedules are reported until an operator acts', async () => {
   await submit('holder', service.on('slow', ONGOING), { concurrency_key: 'account:7' });
   await submit('waiter', service.on('next', {}), { concurrency_key: 'account:7' });
@@ -79,7 +88,7 @@ it('a kept key and stopped schedules are reported until an operator acts', async
   expect(await said('check')).toMatch(
     /^5 .*problem keys .*account:7.*1 transaction waits.*problem schedules .*digest/,
   );
-  expect(await said('stuck')).toMatch(/^0 .*account:7.*digest is blocked.*leap starts no run/);
+  expect(await reportedBy('stuck', 'schedules')).toMatch(/^0 .*account:7.*digest.*leap/);
   await expect
     .poll(
       () => node.metric('assent_problems{area="keys",kind="key_kept",severity="problem"}'),
@@ -122,8 +131,10 @@ it('an abort at once after a pivot is reported until an operator acknowledges it
   expect((await handle.status()).status).toBe('running');
   expect(await wordingOf(run(`${abort} payout-1 --now`), 0)).toMatchSnapshot();
   await expect.poll(listed, LONG_WAIT).toEqual(['workflow_interrupted payout-1']);
-  expect(await said('check')).toMatch(/^5 .*problem workflows .*An abort ended .* payout-1/);
-  expect(await said('stuck')).toMatch(/^0 .*payout-1 after a pivot/);
+  const { problems } = await node.v1('GET /v1/problems', {});
+  expect(timeless(problems[0]?.message)).toMatchSnapshot();
+  expect(await reportedBy('check', 'workflows')).toMatch(/^5 .*problem workflows .* payout-1/);
+  expect(await reportedBy('stuck', 'workflows')).toMatch(/^0 .*payout-1/);
   await expect
     .poll(() => service.callsOf('alerts').map(({ body }): unknown => JSON.parse(body)), LONG_WAIT)
     .toContainEqual(expect.objectContaining({ event: 'open', area: 'workflows', gid: 'payout-1' }));

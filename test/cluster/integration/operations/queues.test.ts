@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { QUEUE_ROUTES } from '../../../../src/contract/index.ts';
 import { assent } from '../../../support/command.ts';
+import { timeless } from '../../../support/wording.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
 import { Participant } from '../lib/participant.ts';
 
@@ -109,26 +110,27 @@ it('a token with a prefix keeps to its queues and its gids, until it is revoked'
     role: 'service',
     gidPrefix: 't-',
   });
-  const forbidden = (what: string) => ({
-    status: 403,
-    body: { message: `tenant may only use ${what} that begin with "t-"` },
-  });
+  const refusalOf = async (route: string, request: object) => {
+    const { status, body } = await post(route, request, secret!);
+    expect(status).toBe(403);
+    return body['message'];
+  };
+  const ofQueues = await refusalOf('pollQueue', { queue: 'first', worker: 'w' });
+  expect(ofQueues).toMatchInlineSnapshot(`"tenant may only use queues that begin with "t-""`);
   const answers = [{ id: 'a', gid: 'other', outcome: 'not_committed' }];
-  for (const [route, body, what] of [
-    ['pollQueue', { queue: 'first', worker: 'w' }, 'queues'],
-    ['answerQueue', { queue: 'first' }, 'queues'],
-    ['answerQueue', { queue: 't-shop', answers }, 'gids'],
-    ['startWorkflow', { gid: 't-0', ...workflow('first') }, 'queues'],
-  ] as const)
-    expect(await post(route, body, secret!)).toMatchObject(forbidden(what));
+  expect(await refusalOf('answerQueue', { queue: 't-shop', answers })).toMatchInlineSnapshot(
+    `"tenant may only use gids that begin with "t-""`,
+  );
+  expect(await refusalOf('answerQueue', { queue: 'first' })).toBe(ofQueues);
+  expect(await refusalOf('startWorkflow', { gid: 't-0', ...workflow('first') })).toBe(ofQueues);
   const child = { type: 'child', name: 'c', start: workflow('first') };
   const parent = { gid: 't-0', ...workflow('t-shop'), run: 'r', events: [child] };
-  expect((await post('startWorkflow', parent, secret!)).body['message']).toMatch(/only use queues/);
+  expect((await post('startWorkflow', parent, secret!)).body['message']).toContain(ofQueues);
   const transaction = workflow('first');
   const headers = { authorization: `Bearer ${secret!}` };
   await expect(
     follower.v1('POST /v1/schedules/{id}', { id: 't-s', everyMs: 60_000, transaction }, headers),
-  ).rejects.toThrow(/only use queues/);
+  ).rejects.toThrow(String(ofQueues));
 
   await start('foreign', 't-shop');
   await start('t-1', 't-shop');
@@ -175,11 +177,20 @@ it('operators see work without a worker, and can move, pause and schedule it', a
     .toContainEqual(
       expect.objectContaining({ area: 'queues', kind: 'no_worker', subject: 'shpo' }),
     );
-  expect(await run('check')).toMatch(/queues The queue shpo has 1 workflow named "refund"/);
+  const { problems } = await follower.v1('GET /v1/problems', {});
+  const message = timeless(problems.find(({ subject }) => subject === 'shpo')?.message);
+  expect(message).toMatchInlineSnapshot(
+    `"The queue shpo has 1 workflow named "refund", due for up to SPAN, and no worker with that workflow polls the queue."`,
+  );
+  expect(timeless(await run('check'))).toContain(`queues ${message}`);
   expect(await run('queue list')).toMatch(/^0 .*shpo no worker 0 1 \d+s/);
   expect(await run('queue show shpo')).toMatch(/workflow refund 1 \d+s 0/);
-  expect(await run('queue show none')).toMatch(/^6 .*neither a worker nor due work/);
-  expect(await run('txn explain lost')).toMatch(/a worker of the queue shpo that has the workflow/);
+  expect(await run('queue show none --json')).toMatch(/^6 .*"NO_SUCH_THING"/);
+  const { waitsFor } = await follower.v1('GET /v1/transactions/{gid}/explanation', { gid: 'lost' });
+  expect(timeless(waitsFor)).toMatchInlineSnapshot(
+    `"a worker of the queue shpo that has the workflow "refund", and has waited for SPAN"`,
+  );
+  expect(timeless(await run('txn explain lost'))).toContain(timeless(waitsFor));
   expect(await (await cluster.leader()).metric('assent_queue_backlog{queue="shpo"}')).toBe(1);
 
   const shop = { queue: 'shop', workflows: ['refund'], label: 'host\u001b[2J:1' };

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { createClient } from '../../../../src/client/index.ts';
+import { masked, thrownBy } from '../../../support/wording.ts';
 import {
   base,
   bodyOf,
@@ -71,7 +72,9 @@ describe('one transaction', () => {
       await expect(edit(bad)).rejects.toMatchObject({ status: 400 });
     }
     const corrected = { url: `${base}/secret?key=secret`, payloadBase64: btoa('"secret"') };
-    await expect(edit(corrected)).rejects.toThrow('may have taken effect');
+    expect(await thrownBy(edit(corrected), { status: 422 })).toMatchInlineSnapshot(
+      `"a call of the action of branch 02 with the old payload may have taken effect, or is running. A compensation would then undo something else than was done. Look into the barrier table of the service, and use force if the call is not there"`,
+    );
     await edit({ ...corrected, force: true });
     await expect.poll(() => statusOf(gid)).toBe('succeed');
     expect(callsOf(gid).at(-1)).toMatchObject({ call: 'action 02 /secret', body: '"secret"' });
@@ -128,9 +131,12 @@ describe('one transaction', () => {
       op: 'action',
       reason: 'by hand',
     });
-    await expect(node.v1(route, { gid })).rejects.toThrow('changed since the dry run');
+    const refusal = await thrownBy(node.v1(route, { gid }), { status: 422 });
+    expect(refusal).toMatchInlineSnapshot(
+      `"the transaction has changed since the dry run, or planHash is not from its dry run, so nothing was done; make a new dry run. This would happen now: The rollback of the saga starts, and will undo what ran or may have run in 2 branches (01, 02). What ran in branch 03 is NOT undone, because there is no URL for that."`,
+    );
     for (const other of cluster.nodes)
-      await expect(other.v1(route, { gid, planHash })).rejects.toThrow('changed since the dry run');
+      expect(await thrownBy(other.v1(route, { gid, planHash }), { status: 422 })).toBe(refusal);
     await node.v1(route, { gid, dryRun: true });
     expect(await node.v1(route, { gid })).toMatchObject({ changed: true, notUndone: { count: 1 } });
   });
@@ -199,10 +205,17 @@ describe('the options of Assent', () => {
         client.close();
       }
       await expect.poll(() => countOf({ gidPrefix: gid, errorKind: 'parked' })).toBe(1);
-      expect(
-        JSON.stringify(await node.v1('GET /v1/transactions/{gid}/explanation', { gid })),
-      ).toContain('parked by its retry limit');
-      expect(await query(gid)).toContain('parked until an operator retries it');
+      const { cause, waitsFor } = await node.v1('GET /v1/transactions/{gid}/explanation', { gid });
+      expect(cause).toBe('parked');
+      expect(masked(waitsFor)).toMatchInlineSnapshot(
+        `"action 02 at http://127.0.0.1:PORT, and was parked by its retry limit at attempt 1"`,
+      );
+      const { transaction } = JSON.parse(await query(gid)) as {
+        transaction: { last_error: string };
+      };
+      expect(masked(transaction.last_error)).toMatchInlineSnapshot(
+        `"action of branch 02: POST /hang did not answer within 1000 ms; it is parked until an operator retries it"`,
+      );
       expect(callsOf(gid)[0]?.headers.join()).not.toMatch(/assent-(park|step)/);
       expect(await node.v1('POST /v1/transactions/{gid}/force-stop', { gid })).toMatchObject({
         statusAfter: 'failed',

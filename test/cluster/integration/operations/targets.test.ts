@@ -57,7 +57,8 @@ it('a dry run changes nothing, and a name that was never seen is refused unless 
   });
   await expect(v1('POST /v1/targets/{target}/pause', { target })).rejects.toMatchObject({
     status: 404,
-    message: expect.stringMatching(/never seen the target "http:..bank:80".*force/) as unknown,
+    code: 'NO_SUCH_THING',
+    message: expect.stringMatching(/"http:..bank:80".*force/) as unknown,
   });
   await expect(
     v1('POST /v1/targets/{target}/pause', { target: 'bank', force: true }),

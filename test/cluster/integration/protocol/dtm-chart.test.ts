@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../../support/free-ports.ts';
 import { ROOT } from '../../../support/pattern-pages.ts';
+import { fieldOf, lineWith } from '../../../support/wording.ts';
 
 async function pod(driver: string) {
   const cwd = mkdtempSync(join(tmpdir(), 'assent-chart-'));
@@ -33,6 +34,12 @@ async function pod(driver: string) {
   return { start, api: `http://127.0.0.1:${http}/api` };
 }
 
+const warningsOfNewCluster = (log: string): string[] =>
+  log
+    .split('\n')
+    .filter((line) => /"level":"warn".*"clusterId":.*"file":/.test(line))
+    .map((line) => fieldOf(line, 'msg'));
+
 it('starts on bolt, warns that it is new, and keeps its data over a restart', async () => {
   const { start, api } = await pod('boltdb');
   const status = (path: string, init?: RequestInit) => () =>
@@ -51,18 +58,24 @@ it('starts on bolt, warns that it is new, and keeps its data over a restart', as
     wait_result: true,
   });
   await expect.poll(status('dtmsvr/submit', { method: 'POST', body })).toBe(200);
-  expect(first.seen.log).toContain('a new single-node cluster');
+  expect(warningsOfNewCluster(first.seen.log)).toMatchInlineSnapshot(`
+    [
+      "the data directory was empty, so this is a new single-node cluster without transactions; keep the directory on a persistent volume, and run only one replica",
+    ]
+  `);
   await first.kill();
 
   const second = start();
   await expect.poll(status('dtmsvr/query?gid=g')).toBe(200);
   const found = await (await fetch(`${api}/dtmsvr/query?gid=g`)).json();
   expect(found).toMatchObject({ transaction: { status: 'succeed' } });
-  expect(second.seen.log).not.toContain('a new single-node cluster');
+  expect(warningsOfNewCluster(second.seen.log)).toEqual([]);
 });
 
 it('makes no cluster of its own where replicas of dtm would share a store', async () => {
   const { seen, ended } = (await pod('mysql')).start();
   expect(await ended).toEqual([65, null]);
-  expect(seen.log).toContain('is not formatted');
+  expect(lineWith(seen.log, 'assent-node: ')).toMatchInlineSnapshot(
+    `"assent-node: data is not formatted. To try Assent on one node, use --dev. To bootstrap a new cluster, set cluster.expect and cluster.seeds and create the bootstrap file, or run --format --cluster-id … --voters 1=…,2=… once with the same settings. If this node lost its data, do not format it, because it would forget its votes and acknowledged entries: start it with cluster.join: true, and run "assent member replace""`,
+  );
 });

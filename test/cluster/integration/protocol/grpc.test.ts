@@ -6,6 +6,7 @@ import { status as Status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { loadProto } from '../../../support/dtm-grpc.ts';
 import { until } from '../../../support/local-cluster.ts';
+import { masked } from '../../../support/wording.ts';
 import { freshGid } from '../lib/client.ts';
 import { threeNodes } from '../lib/fixture.ts';
 import { GrpcClient, type GrpcReply } from '../lib/grpc-client.ts';
@@ -218,7 +219,9 @@ describe('protocols mixed in one transaction (4.1)', () => {
     const branch = { Gid: gid, TransType: 'tcc', BranchID: '01', Data };
     const reply = await grpc.call('RegisterBranch', branch);
     expect(reply.code).toBe(Status.UNKNOWN);
-    expect(reply.message).toContain('is not called by HTTP');
+    expect(masked(reply.message, { URL: Data.cancel })).toMatchInlineSnapshot(
+      `"branch 01: URL is not called by HTTP, but the protocol of the transaction is http"`,
+    );
     expect((await on.client.post('abort', named)).status).toBe(200);
   });
 });

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { assent } from '../../../support/command.ts';
+import { timeless } from '../../../support/wording.ts';
 import { ADMIN_TOKEN, STRICT, type Texts } from '../../../unit/server/access/authorizers.ts';
 import { ADMIN, send, tokenAt } from '../../../unit/server/access/clients.ts';
 import { type RealCluster, type RealNode, startCluster } from '../../../unit/server/real-nodes.ts';
@@ -74,7 +75,17 @@ it('a submit starts the saga with its options, and an abort starts nothing', asy
   expect(await decide('submit', 'shop-1')).toMatchObject({ status: 200 });
   expect(await decide('submit', 'shop-2')).toMatchObject({ status: 409 });
   expect([await query('shop-2'), (await service.called('shop-1')).length]).toEqual([null, 1]);
-  expect(await run(`txn show shop-1${TOKEN} --payloads`)).toMatch(/^0 .*by starting shop-1/);
+  const { sentence } = await follower.v1(
+    'GET /v1/transactions/{gid}/explanation',
+    { gid: `shop-1${TOKEN}` },
+    ADMIN,
+  );
+  expect(timeless(sentence)).toMatchInlineSnapshot(
+    `"The message succeeded SPAN ago by starting shop-1, and waits for nothing."`,
+  );
+  const shown = await run(`txn show shop-1${TOKEN} --payloads`);
+  expect(shown).toMatch(/^0 /);
+  expect(timeless(shown)).toContain(timeless(sentence));
 });
 
 it('the check-back starts a workflow, also after its token was revoked', async () => {
@@ -156,7 +167,10 @@ it('a gid that is taken after the prepare is a problem until an operator ends it
   expect(await decide('submit', 'shop-8')).toMatchObject({ status: 200 });
   expect(await query(gid)).toMatchObject({ status: 'submitted', start_refused: true });
   const { text } = await send(follower, `GET /api/dtmsvr/query?gid=${gid}`, ADMIN);
-  expect(text).toContain('"the start: another transaction has the gid, and differs in steps"');
+  const { transaction } = JSON.parse(text) as { transaction: { last_error: string } };
+  expect(transaction.last_error).toMatchInlineSnapshot(
+    `"the start: another transaction has the gid, and differs in steps"`,
+  );
   await expect.poll(listed, LONG_WAIT).toEqual([[gid]]);
   expect(await run(`txn explain ${gid}`)).toMatch(
     /^0 .*start of the saga shop-8.*was taken.*End it/,

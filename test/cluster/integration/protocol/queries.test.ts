@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { ENDPOINTS, type ResponseOf } from '../../../../src/contract/index.ts';
+import { timeless } from '../../../support/wording.ts';
 import {
   type RealCluster,
   type RealNode,
@@ -233,7 +234,9 @@ describe('a node', () => {
       });
     }
     const { sentence } = await v1('GET /v1/transactions/{gid}/explanation', { gid: 'second' });
-    expect(sentence).toContain("because of an operator's rate limit");
+    expect(timeless(sentence, { TARGET: target })).toMatchInlineSnapshot(
+      `"The saga waits for action 01 at TARGET, which has been queued for SPAN because of an operator's rate limit; it continues when its turn comes ("assent target show")."`,
+    );
   });
 
   it('changes topics, but not in a dry run', async () => {

@@ -92,10 +92,10 @@ describe('repeated submits', () => {
       ...body,
       custom_data: '{"concurrent":true}',
     });
-    expect([reordered.status, reordered.json]).toEqual([
-      500,
-      { message: expect.stringContaining('accepted before with another custom_data') as unknown },
-    ]);
+    expect([reordered.status, Object.keys(reordered.json)]).toEqual([500, ['message']]);
+    expect(reordered.json['message']).toMatchInlineSnapshot(
+      `"this transaction was accepted before with another custom_data, which stands. Its status is succeed. Do not send it again under a new gid"`,
+    );
     for (const [difference, other] of others) {
       for (const reply of await on.client.postToAll('submit', other)) {
         expect([reply.status, reply.json]).toEqual([

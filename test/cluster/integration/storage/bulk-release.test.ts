@@ -12,6 +12,7 @@ import { assent } from '../../../support/command.ts';
 import { LocalCluster } from '../../../support/local-cluster.ts';
 import { restoredNode } from '../../../support/restored-node.ts';
 import { v1At } from '../../../support/v1.ts';
+import { timeless, wordingOf } from '../../../support/wording.ts';
 
 const DAY_MS = 86_400_000;
 const subscription = createWorkflow({
@@ -78,8 +79,9 @@ it('a job releases those that slept, and those that wait only when it is told to
   const ownRelease = '"assent txn release"';
   expect(await cli('txn explain sleeps')).toContain(ownRelease);
   const preview = await cli('txn release --name subscription --dry-run');
-  expect(preview).toMatch(/2 transactions match, and 1 will be released.*Cancellations.*are lost/);
-  expect(preview).toMatch(/1 it waits for a signal.* waits/);
+  expect(timeless(preview)).toMatchInlineSnapshot(
+    `"2 transactions match, and 1 will be released, in about SPAN. For 1 that is not possible. Cancellations, signals and repairs after TIME are lost: repeat them first, or those workflows go on without them. GID TYPE STATUS WHAT HAPPENS waits workflow prepared It is rejected: it waits for a signal, which the old cluster may have received. sleeps workflow prepared It was asleep, and its timers run again. NOT CHANGED BECAUSE SUCH AS 1 it waits for a signal, which the old cluster may have received waits This was a dry run. Nothing was changed."`,
+  );
   const late = new Date(Date.now() + 31 * DAY_MS).toISOString();
   expect(await cli(`txn release --all --old-cluster-stopped ${late} --dry-run`)).toContain(
     'and 0 will be released',
@@ -87,7 +89,10 @@ it('a job releases those that slept, and those that wait only when it is told to
   expect(await cli('txn release --all --old-cluster-stopped 2020-01-01T00:00:00Z --yes')).toContain(
     'cannot have stopped before',
   );
-  expect(await cli('txn release sleeps --include-waiting --yes')).toContain('need a filter');
+  const alone = assent('txn release sleeps --include-waiting --yes', { ASSENT_ENDPOINTS: url });
+  expect(await wordingOf(alone, 2)).toMatchInlineSnapshot(
+    `"error: --old-cluster-stopped and --include-waiting need a filter, or --all (USAGE)"`,
+  );
   await expect(
     v1('POST /v1/jobs', { action: 'retry', all: true, includeWaiting: true }),
   ).rejects.toMatchObject({ status: 400 });

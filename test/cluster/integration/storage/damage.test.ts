@@ -9,6 +9,7 @@ import { LocalCluster, type LocalNode } from '../../../support/local-cluster.ts'
 import { runNode } from '../../../support/node-process.ts';
 import { REAL_CLOCK } from '../../../support/real-clock.ts';
 import { v1At } from '../../../support/v1.ts';
+import { lineWith } from '../../../support/wording.ts';
 import { SMALL_FILES } from '../../chaos/lib/storage-cluster.ts';
 import { flipBit, stateDirectory, tables } from '../../chaos/lib/surgery.ts';
 import { Client, NO_CALLS, saga } from '../lib/client.ts';
@@ -162,7 +163,11 @@ describe('a single node', SLOW, () => {
     await post('submit', { gid: 'open', trans_type: 'tcc', wait_result: true });
     expect(bank.calls.map(({ name }) => name)).toEqual(['confirm']);
     const { cluster: health } = await v1At(node.url)('GET /v1/overview', {});
-    expect(health.problems).toEqual([expect.stringContaining('damaged history files')]);
+    expect(health.problems).toMatchInlineSnapshot(`
+      [
+        "node 1 has damaged history files that are not repaired yet",
+      ]
+    `);
     const readable = [];
     for (const gid of GIDS)
       if ((await client.get(`query?gid=${gid}`)).status === 200) readable.push(gid);
@@ -195,16 +200,21 @@ describe('a single node', SLOW, () => {
     const current = join(stateDirectory(dataOf(node)), 'CURRENT');
     // A later start may have written a table of a few bytes.
     const table = tables(dataOf(node)).find((path) => fs.statSync(path).size > 4_000);
-    const refusal = {
-      code: 65,
-      text: expect.stringContaining('no other node to rebuild it from') as string,
+    const expectRefusal = async (): Promise<void> => {
+      const { code, text } = await run(node, []);
+      expect(code, text).toBe(65);
+      const line = lineWith(text, 'assent-node: ', { STATE: stateDirectory(dataOf(node)) });
+      // The parentheses have LevelDB's own text.
+      expect(line.replace(/\(.*\)/, '(DETAIL)')).toMatchInlineSnapshot(
+        `"assent-node: STATE is damaged (DETAIL), and the cluster has no other node to rebuild it from. Nothing was changed. Restore a backup, or try "data recover""`,
+      );
     };
     fs.renameSync(current, `${current}.away`);
-    expect(await run(node, [])).toEqual(refusal);
+    await expectRefusal();
     fs.renameSync(`${current}.away`, current);
     fs.writeFileSync(join(dataOf(node), 'rebuild-state'), '');
     flipBit(table!, 2_000);
-    expect(await run(node, [])).toEqual(refusal);
+    await expectRefusal();
     // As if the read that left the mark had been wrong.
     flipBit(table!, 2_000);
     await cluster.startAll();

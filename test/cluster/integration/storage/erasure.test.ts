@@ -2,6 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../../src/client/index.ts';
+import type { ResponseOf } from '../../../../src/contract/index.ts';
 import { assent } from '../../../support/command.ts';
 import { LocalCluster, until } from '../../../support/local-cluster.ts';
 import { filesWith } from '../../../support/stored-bytes.ts';
@@ -63,10 +64,13 @@ it('VA3, EA2: removes the bytes from a quiet cluster, and from a node that was d
   await cluster.leader();
 
   const erase = `txn erase --label customer=${LABEL} --yes --endpoints ${url}`;
-  const first = await assent(erase);
+  const first = await assent(`${erase} --json`);
   expect(first.code).toBe(8);
-  expect(first.stdout).toContain('Erased 3 transactions');
-  expect(first.stdout).toContain('stopped is not erased');
+  const { count, families } = JSON.parse(first.stdout) as ResponseOf<'POST /v1/erasures'>;
+  expect(count).toBe(3);
+  expect(families.flatMap(({ obstacle }) => obstacle ?? [])).toMatchObject([
+    { gid: 'stopped', kind: 'needs_force' },
+  ]);
   expect(await assent(`${erase} --force`)).toMatchObject({ code: 0 });
   await cluster.start(3);
   await expect

@@ -15,6 +15,7 @@ import type { DataDeps } from '../../../../src/engine/backup/types.ts';
 import { inspectLog, NodeFiles } from '../../../../src/engine/log/index.ts';
 import { REBUILD_MARKER, setMarker } from '../../../../src/engine/replica/markers.ts';
 import type { Entry } from '../../../../src/raft/index.ts';
+import { masked } from '../../../support/wording.ts';
 import {
   COUNT,
   compacted,
@@ -37,7 +38,7 @@ describe('a state that lost its end', () => {
     await first.close();
     loseEndOfState();
     const again = await openIt();
-    expect(again.said).toContain('the state must be rebuilt');
+    expect(again.logged).toContainEqual(expect.objectContaining({ from: 'log' }));
     expect(again.opened.recovering).toBeUndefined();
     expect(again.store.appliedIndex).toBe(0);
     await replay(again, COUNT);
@@ -158,6 +159,11 @@ describe('a state that lost its end', () => {
     expect([whole.problems, whole.state?.end.index]).toEqual([[], 2 * COUNT]);
     const newest = readdirSync(directory).findLast((name) => name.endsWith('.log.damaged'))!;
     truncateSync(join(directory, newest), 0);
-    expect((await inspect()).problems).toEqual([expect.stringContaining('The log is damaged')]);
+    const { problems } = await inspect();
+    expect(problems.map((one) => masked(one).replace(/\d+/g, 'N'))).toMatchInlineSnapshot(`
+      [
+        "The log is damaged in segment-N.log at offset N.",
+      ]
+    `);
   });
 });

@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { parseCommandLine } from '../../../../../src/server/node/command-line.ts';
 import { runDataCommand } from '../../../../../src/server/node/data/index.ts';
 import { assent } from '../../../../support/command.ts';
+import { thrownBy } from '../../../../support/wording.ts';
 import { KEY_FILE, RECIPIENT, RECORDED, SECRET_KEY } from '../../../../unit/engine/backup/keys.ts';
 import {
   destinationFolder,
@@ -13,6 +14,8 @@ import {
 } from '../../../../unit/features/archive/helpers.ts';
 import { configWith } from '../../../../unit/server/fakes.ts';
 import { startCluster } from '../../../../unit/server/real-nodes.ts';
+
+const REFUSED = { code: 'DATA_REFUSED' };
 
 async function data(...words: readonly string[]): Promise<string> {
   const line = parseCommandLine(['data', ...words]);
@@ -61,12 +64,18 @@ it('once the cluster has recipients, every kind of backup is encrypted, and thei
 
   const files = ['asked', 'default', 'download'].map((name) => `${folder}/${name}`);
   for (const file of [...files, filesIn(scheduled, '.backup.gz.age')[0]!]) {
-    await expect(data('verify', file)).rejects.toThrow('is encrypted; name the file');
+    expect(await thrownBy(data('verify', file), REFUSED, { FILE: file })).toMatchInlineSnapshot(
+      `"FILE is encrypted; name the file of its secret key with --identity"`,
+    );
     expect(await data('restore', file, '--identity', key, '--accept-data-loss')).toMatch(
       /transactions {2}1,.*now holds node/s,
     );
   }
-  await expect(data('info', files[1]!, '--identity', KEY_FILE)).rejects.toThrow('for other keys');
+  expect(
+    await thrownBy(data('info', files[1]!, '--identity', KEY_FILE), REFUSED, { FILE: files[1]! }),
+  ).toMatchInlineSnapshot(
+    `"FILE is encrypted for other keys than those of --identity, or its header was altered"`,
+  );
   await expect(data('verify', scheduled)).rejects.toThrow(
     /is a folder of backups.*such as: data verify \S+\/backup\/\S+\.backup\.gz\.age$/,
   );
@@ -82,12 +91,21 @@ it('a key file is read however it was saved, and a wrong one is refused unquoted
   const windows = `\ufeff${readFileSync(KEY_FILE, 'utf8').replaceAll('\n', ' \r\n')}`;
   for (const content of [windows, Buffer.from(windows, 'utf16le'), SECRET_KEY])
     expect(await verifyWith(content)).toContain('is whole');
-  await expect(verifyWith('# nothing\n')).rejects.toThrow('has no key');
+  expect(
+    await thrownBy(verifyWith('# nothing\n'), { name: 'ConfigError' }, { FILE: file }),
+  ).toMatchInlineSnapshot(`
+    "the configuration is not valid:
+      --identity FILE has no key"
+  `);
   await expect(verifyWith(`\n${SECRET_KEY}X`)).rejects.toThrow(
     /key: line 2 is no secret key.*typo$/,
   );
 });
 
-it('one node cannot have recipients of its own', () => {
-  expect(() => configWith({ 'backup.recipients': RECIPIENT })).toThrow('would write plaintext');
+it('one node cannot have recipients of its own', async () => {
+  const load = () => configWith({ 'backup.recipients': RECIPIENT });
+  expect(await thrownBy(load, { name: 'ConfigError' })).toMatchInlineSnapshot(`
+    "the configuration is not valid:
+      backup.recipients cannot be set for one node, because a leader without it would write plaintext; set it for the cluster with "assent config set""
+  `);
 });

@@ -230,7 +230,7 @@ it.each(['A', 'SRV'])(
     await succeedUntil(() => events.length > 3);
     expect([events[0], shown()?.lookupError]).toEqual([
       'stale',
-      expect.stringContaining('no name server'),
+      expect.stringMatching(/^EAI_AGAIN /),
     ]);
     dns.isBroken = false;
     dns.hosts.clear();

@@ -9,6 +9,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { assent } from '../../../../support/command.ts';
 import { LocalCluster, until } from '../../../../support/local-cluster.ts';
 import { v1At } from '../../../../support/v1.ts';
+import { thrownBy } from '../../../../support/wording.ts';
 import { startCluster } from '../../../../unit/server/real-nodes.ts';
 import { NO_CALLS, saga } from '../../lib/client.ts';
 import { ERROR, FAILURE, Participant, type ReceivedCall } from '../../lib/participant.ts';
@@ -216,7 +217,9 @@ it('410 pauses a webhook, whose events reach its new URL with the old secret aft
   const { secret } = await node.v1('POST /v1/webhooks', hook);
   await node.submit(saga('g', [NO_CALLS]));
   await becomes({ paused: { gone: true }, waiting: 1 });
-  await expect(node.v1('POST /v1/webhooks/{name}', { name })).rejects.toThrow('at least one field');
+  expect(
+    await thrownBy(node.v1('POST /v1/webhooks/{name}', { name }), { code: 'BAD_REQUEST' }),
+  ).toMatchInlineSnapshot(`"an edit needs at least one field to change"`);
   await expect(node.v1('POST /v1/webhooks/{name}', { name, url: 'ftp://a' })).rejects.toThrow(
     'url must',
   );
