@@ -8,6 +8,7 @@ import {
   FailureError,
   serveBranch,
 } from '../../../src/client/index.ts';
+import { masked } from '../../support/wording.ts';
 import { type Skipped, startRedis } from './index.ts';
 import { type Account, onRedis, STORES } from './lib/accounts.ts';
 import { BANKS } from './lib/banks.ts';
@@ -25,6 +26,10 @@ function deliver(op: string, handler: (branch: Branch) => Promise<unknown>): Pro
 
 const serve = (query: string, handler: (branch: Branch) => Promise<unknown>) =>
   serveBranch(`gid=g${gids}&trans_type=saga&branch_id=01&op=${query}`, handler);
+
+/** The same for every gid and op. */
+const messageIn = ({ body }: { body: string }, op: string): string =>
+  masked(body, { GID: `g${gids}` }).replace(new RegExp(`action|${op}`, 'g'), 'OP');
 
 describe.each(STORES)('a barrier on %s', (name, open) => {
   let opened: Account | Skipped;
@@ -66,7 +71,9 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
     for (const op of ['compensate', 'compensate', 'action', 'rollback']) {
       const answer = await serve(`${op}&barrier_ids=01`, (branch) => refund(branch).catch(String));
       expect(answer.status).toBe(500);
-      expect(answer.body).toContain('has lost its record of the action');
+      expect(messageIn(answer, op)).toMatchInlineSnapshot(
+        `"{"message":"the barrier has lost its record of the OP of branch 01 of GID (call 01), which has expired or was deleted, unless the OP used no barrier. This OP was not run. Restore the record, or settle the step by hand and use \\"assent txn resolve\\""}"`,
+      );
     }
     expect(await moved()).toBe(1);
   });
@@ -100,7 +107,9 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
   it('BS4: undoes nothing under a reused gid, and lets a repeat pass', async () => {
     await serve('action', pay(false));
     for (const op of ['compensate', 'compensate', 'rollback'])
-      expect((await serve(`${op}&barrier_reused=1`, refund)).body).toContain('was used before');
+      expect(messageIn(await serve(`${op}&barrier_reused=1`, refund), op)).toMatchInlineSnapshot(
+        `"{"message":"the gid GID was used before, so the OP on record may belong to the earlier workflow. This OP was not run. Settle the step by hand, and use \\"assent txn resolve\\""}"`,
+      );
     expect(await moved()).toBe(1);
     await serve('compensate', refund);
     expect((await serve('compensate&barrier_reused=1', refund)).status).toBe(200);
@@ -183,7 +192,9 @@ describe.each(STORES)('a barrier on %s', (name, open) => {
       await bank.call(request(op), 1);
       await bank.call(branch, 10).catch(() => undefined);
     });
-    await expect(slow).rejects.toThrow('another request has made or compensated the same call');
+    await expect(slow).rejects.toThrowErrorMatchingInlineSnapshot(
+      `[Error: the refusal of a barrier call was not stored: another request has made or compensated the same call]`,
+    );
     expect(await moved()).toBe(amount);
   });
 
@@ -312,7 +323,9 @@ it('a fallback on SQLite after a refusal on Redis runs in the repeat', async ({ 
   const sqlite = await BANKS[0][1]();
   const pay = (branch: Branch) => redis.fail(branch, REFUSAL).catch(() => sqlite.call(branch, 10));
   try {
-    await expect(deliver('action', pay)).rejects.toThrow('The retry of this request will continue');
+    await expect(deliver('action', pay)).rejects.toThrowErrorMatchingInlineSnapshot(
+      `[Error: a SQLite barrier cannot wait until the refusal of an earlier call is stored. The retry of this request will continue]`,
+    );
     await expect.poll(() => deliver('action', pay)).toMatchObject({ kind: 'done' });
     expect(await sqlite.balance()).toBe(110);
   } finally {

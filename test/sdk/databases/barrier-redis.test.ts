@@ -179,7 +179,7 @@ describe('on Redis Cluster', () => {
   ])('adjusts %s once for the gid %s, and compensates only that', async (key, gid) => {
     await redis.set(key, 100);
     await expect(adjust('action', `${gid}w`, key, -101)).rejects.toThrow(FailureError);
-    await expect(adjust('action', `${gid}w`, key, -1)).rejects.toThrow('was refused in an earlier');
+    await expect(adjust('action', `${gid}w`, key, -1)).rejects.toThrow(FailureError);
     expect(await adjust('action', gid, key, -30)).toEqual({ kind: 'done', value: 70 });
     expect(await adjust('action', gid, key, -30)).toEqual(REPEATED);
     expect(await adjust('compensate', gid, key, 30)).toEqual({ kind: 'done', value: 100 });

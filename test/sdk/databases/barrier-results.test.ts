@@ -3,6 +3,7 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Branch, FailureError, redisBarrier } from '../../../src/client/index.ts';
+import { thrownBy } from '../../support/wording.ts';
 import { type Skipped, startRedis } from './index.ts';
 import { BANKS, type Bank } from './lib/banks.ts';
 import { add } from './lib/ledger.ts';
@@ -77,7 +78,11 @@ describe.each(BANKS)('a barrier that remembers, on %s', (name, open) => {
   it('neither invents a result nor refuses, if the action ran without storing one', async () => {
     await bank.call(step('action'), 5);
     await expect(bank.remember(step('action'), 5, 1)).rejects.toMatchObject({ code: 'USAGE' });
-    await expect(bank.undo(step('compensate'))).rejects.toThrow('its result is not stored');
+    expect(
+      await thrownBy(bank.undo(step('compensate')), { code: 'USAGE' }, { GID: gid }),
+    ).toMatchInlineSnapshot(
+      `"the action of branch charge of GID has taken effect without \`remember\`, so its result is not stored"`,
+    );
     expect(await bank.call(step('compensate'), -5)).toMatchObject({ kind: 'done' });
   });
 

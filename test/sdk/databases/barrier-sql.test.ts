@@ -137,7 +137,7 @@ describe.each([
     });
     await expect(refused).rejects.toThrow('poor');
     const repeat = bench.barrier.call(branch('action', gid), add(-30));
-    await expect(repeat).rejects.toThrow('was refused in an earlier request');
+    await expect(repeat).rejects.toThrow(FailureError);
     expect(await balance()).toBe(100);
   });
 

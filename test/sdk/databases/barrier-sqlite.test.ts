@@ -79,7 +79,7 @@ it('has nothing to compensate after a stored refusal', async () => {
   expect(status).toBe(409);
   const cancel = barrier.call(branch('cancel'), add(30));
   expect(cancel).toEqual({ kind: 'skipped', why: 'nothing-to-compensate' });
-  expect(() => barrier.call(branch('try'), add(-30))).toThrow('refused in an earlier request');
+  expect(() => barrier.call(branch('try'), add(-30))).toThrow(FailureError);
   expect(balance()).toBe(100);
 });
 
@@ -91,7 +91,9 @@ it('takes the row back when the business fails, or tries to wait', () => {
     });
   expect(failing).toThrow('down');
   const waiting = () => barrier.call(branch('action'), () => Promise.resolve());
-  expect(waiting).toThrow('must not return a promise');
+  expect(waiting).toThrowErrorMatchingInlineSnapshot(
+    `[UsageError: the handler of a SQLite barrier must not return a promise, because its writes after an await would commit outside the transaction]`,
+  );
   expect(database.inTransaction).toBe(false);
   expect(barrier.call(branch('action'), add(-30)).kind).toBe('done');
   expect(balance()).toBe(70);
@@ -107,7 +109,9 @@ it.each(['call', 'remember', 'undo'] as const)(
       await Promise.resolve();
     };
     const run = () => barrier[method](branch('compensate'), business);
-    expect(run).toThrow('must not return a promise');
+    expect(run).toThrowErrorMatchingInlineSnapshot(
+      `[UsageError: the handler of a SQLite barrier must not return a promise, because its writes after an await would commit outside the transaction]`,
+    );
     expect(hasBegun).toBe(false);
   },
 );

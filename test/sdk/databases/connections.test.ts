@@ -15,6 +15,7 @@ import {
   postgresBarrier,
   postgresXa,
 } from '../../../src/client/index.ts';
+import { thrownBy } from '../../support/wording.ts';
 import {
   type Skipped,
   type SqlServer,
@@ -369,7 +370,10 @@ describe.each([
       const repeat = ledger.barrier.call(new Branch(ids), (other) =>
         take(other).then(() => add(other, 2, 30)),
       );
-      if (verb === 'COMMIT') await expect(repeat).rejects.toThrow('has committed a part');
+      if (verb === 'COMMIT')
+        expect(await thrownBy(repeat, { code: 'USAGE' })).toMatchInlineSnapshot(
+          `"a statement, such as a stored procedure, has committed a part of the action of branch 01 of COMMIT. Undo that part and delete its row in dtm_barrier.barrier, or complete it and set the row's reason to 'action'"`,
+        );
       else await repeat;
       await add(teller, 2, 30);
     });
@@ -389,7 +393,9 @@ describe.each([
     await expect(half).rejects.toThrow('later');
     for (const op of ['action', 'compensate']) {
       const next = ledger.barrier.call(new Branch({ ...ids, op }), take);
-      await expect(next).rejects.toThrow('has committed a part');
+      expect(await thrownBy(next, { code: 'USAGE' })).toMatchInlineSnapshot(
+        `"a statement, such as a stored procedure, has committed a part of the action of branch 01 of half. Undo that part and delete its row in dtm_barrier.barrier, or complete it and set the row's reason to 'action'"`,
+      );
     }
     expect(await balances()).toEqual([70, 100, 100]);
   });

@@ -73,7 +73,10 @@ describe.each([
   it('refuses a table name that is more than a name, and keeps no connection', async () => {
     const pool = poolWith('autocommit = 1');
     const odd = mysqlBarrier<PoolConnection>(pool, { table: 'a; DO 1' });
-    await expect(odd.call(action('table'), take)).rejects.toThrow('is not a valid table name');
+    await expect(odd.call(action('table'), take)).rejects.toMatchObject({
+      code: 'USAGE',
+      message: expect.stringContaining('a; DO 1') as unknown,
+    });
     expect((await mysqlBarrier<PoolConnection>(pool).call(action('table'), take)).kind).toBe(
       'done',
     );

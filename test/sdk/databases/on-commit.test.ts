@@ -4,6 +4,7 @@ import { createPool } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Branch, mysqlBarrier, OngoingError } from '../../../src/client/index.ts';
 import { startCluster } from '../../../src/testing/index.ts';
+import { thrownBy } from '../../support/wording.ts';
 import { type SqlServer, startMariaDb, startMySql, startPostgreSql } from './index.ts';
 import { fakeCluster } from './lib/fake-cluster.ts';
 import { add, balanceOf, type Ledger, openLedger } from './lib/ledger.ts';
@@ -49,7 +50,7 @@ describe.each(SERVERS)('on %s', (database, start) => {
     fake.query = () => null;
     expect(await sendAfterPruning()).toBe('done');
     await ledger.query("UPDATE dtm_barrier.barrier SET reason = 'incomplete:a' WHERE gid = 'kept'");
-    await expect(sendAfterPruning()).rejects.toThrow('has committed a part');
+    expect(await thrownBy(sendAfterPruning(), { code: 'USAGE' })).toMatchSnapshot();
   });
 
   if (database !== 'PostgreSQL')

@@ -134,7 +134,7 @@ describe.each([
   it('does not call a branch committed that was rolled back by hand, or never prepared', async () => {
     await expect(bench.resource.finish(branch, 'commit')).rejects.toBeInstanceOf(XaOutcomeError);
     await endByHand('ROLLBACK');
-    await expect(bench.resource.finish(branch, 'commit')).rejects.toThrow('its changes are lost');
+    await expect(bench.resource.finish(branch, 'commit')).rejects.toBeInstanceOf(XaOutcomeError);
     await bench.resource.finish(branch, 'rollback');
     await expect(bench.resource.finish(branch, 'commit')).rejects.toBeInstanceOf(XaOutcomeError);
     expect(await balance()).toBe(100);

@@ -163,7 +163,9 @@ describe.each([
     await opened(openDriver).hold(async (held) => {
       await held.query('BEGIN');
       await held.query(DEBIT);
-      await expect(debit(held)).rejects.toThrow('is in a transaction');
+      await expect(debit(held)).rejects.toThrowErrorMatchingInlineSnapshot(
+        `[UsageError: the barrier's connection is in a transaction. End that first]`,
+      );
       expect(await balance()).toBe(100);
       await held.query('COMMIT');
       await debit(held);
@@ -174,7 +176,9 @@ describe.each([
   it('does not mix two calls in one transaction', async () => {
     await opened(openDriver).hold(async (held) => {
       const first = debit(held);
-      await expect(debit(held)).rejects.toThrow('one call at a time');
+      await expect(debit(held)).rejects.toThrowErrorMatchingInlineSnapshot(
+        `[UsageError: a barrier on a single connection makes one call at a time]`,
+      );
       await first;
     });
     expect(await balance()).toBe(99);

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { thrownBy } from '../../../support/wording.ts';
 import { testDiscovery, webServer } from '../../../unit/features/discovery/parts.ts';
 import { startConsul } from './real-consul.ts';
 
@@ -57,7 +58,9 @@ it("go-zero's URLs find the instances that pass their checks, by tag", async () 
     ]);
   expect(await find('pay.rpc?tag=blue')).toMatchObject([{ port: 1 }]);
   expect(await find('other')).toEqual([]);
-  await expect(find('pay.rpc?dc=far')).rejects.toThrow('does not know this datacenter');
+  expect(await thrownBy(find('pay.rpc?dc=far'), { name: 'RegistryError' })).toMatchInlineSnapshot(
+    `"Consul at 127.0.0.1:PORT does not know this datacenter"`,
+  );
 });
 
 it('with kratos, the address for gRPC is a tagged one, in both directions', async () => {

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { thrownBy } from '../../../support/wording.ts';
 import { testDiscovery, webServer } from '../../../unit/features/discovery/parts.ts';
 import { pem, startEtcd } from './real-etcd.ts';
 
@@ -68,11 +69,14 @@ it('the password goes to the configured etcd only, and a token that has ended is
   await real.ctl('auth', 'disable');
   await real.ctl('auth', 'enable');
   await finds(`${at}/bank`);
-  await expect(discovery.find(`${at}/shop`)).rejects.toThrow('does not let the user');
+  await expect(discovery.find(`${at}/shop`)).rejects.toMatchObject({ code: 'ETCD_FORBIDDEN' });
   const wrong = testDiscovery(`${at}?user=node&password=wrong`).discovery;
-  await expect(wrong.find(`${at}/bank`)).rejects.toThrow('refuses the user or the password');
-  await expect(testDiscovery('').discovery.find(`${at}/bank`)).rejects.toThrow(
-    'wants a user and a password',
+  await expect(wrong.find(`${at}/bank`)).rejects.toMatchObject({ code: 'ETCD_WRONG_PASSWORD' });
+  const anonymous = testDiscovery('').discovery;
+  expect(
+    await thrownBy(anonymous.find(`${at}/bank`), { name: 'RegistryError' }),
+  ).toMatchInlineSnapshot(
+    `"etcd at 127.0.0.1:PORT wants a user and a password, which only the etcd of discovery.target gets"`,
   );
 
   const thief = await webServer(() => '{"header":{}}');
@@ -95,5 +99,9 @@ it('with TLS, each side checks the certificate of the other', async () => {
   await expect(find(own)).rejects.toThrow(/UNABLE_TO_VERIFY|SELF_SIGNED/);
   await expect(find(authority)).rejects.toThrow(/gave no answer|closed the connection/);
   await real.requireUsers();
-  await expect(find(`${authority}&${own}`)).rejects.toThrow('with a common name');
+  expect(
+    await thrownBy(find(`${authority}&${own}`), { name: 'RegistryError' }),
+  ).toMatchInlineSnapshot(
+    `"etcd at 127.0.0.1:PORT takes no client certificate with a common name at its JSON gateway"`,
+  );
 });
