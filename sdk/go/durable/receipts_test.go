@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"assent.example/assent"
 	"assent.example/assent/durable"
 )
 
