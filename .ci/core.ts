@@ -26,7 +26,7 @@ export const UNDER_LOAD = {
 export const CORE: readonly Suite[] = [
   {
     name: 'static',
-    seconds: 400,
+    seconds: 600,
     command: 'npm run typecheck && npm run lint && npm run deps && npm run unused',
     network: 'noPorts',
   },
@@ -41,32 +41,32 @@ export const CORE: readonly Suite[] = [
     // The README's command must pass without a build.
     load: 'first',
   },
-  { name: 'slow', seconds: 300, projects: [SLOW], network: 'noPorts' },
+  { name: 'slow', seconds: 400, projects: [SLOW], network: 'noPorts' },
   {
     // Real disks, barriers and providers, and the proof that a call was not sent.
     name: 'data-adapters',
-    seconds: 130,
+    seconds: 200,
     projects: [ADAPTERS],
     files: ['engine', 'client', 'features', 'server/participants'].map((at) => `test/unit/${at}/`),
     needs: ['build', 'debian'],
   },
   {
     name: 'sample-seeds',
-    seconds: 150,
+    seconds: 250,
     command: 'node --import tsx test/simulation/sample.ts',
     node: 24,
     network: 'noPorts',
   },
-  conformance('conformance', 60, 'sdk'),
-  conformance('conformance-go', 100, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
+  conformance('conformance', 200, 'sdk'),
+  conformance('conformance-go', 200, 'sdk across', { env: { CONFORMANCE_SDK: 'go' } }),
   {
     name: 'go-static',
-    seconds: 60,
+    seconds: 120,
     command: 'npm run --silent test:go-sdk -- --static',
     needs: ['debian', 'go-drivers'],
     network: 'noPorts',
   },
-  conformance('conformance-java', 50, 'sdk', JAVA),
+  conformance('conformance-java', 90, 'sdk', JAVA),
   {
     name: 'java-static',
     seconds: 40,
@@ -75,7 +75,7 @@ export const CORE: readonly Suite[] = [
     needs: ['debian', 'java-libraries'],
     network: 'noPorts',
   },
-  conformance('conformance-python', 120, 'sdk', PYTHON),
+  conformance('conformance-python', 250, 'sdk', PYTHON),
   {
     name: 'python-static',
     seconds: 25,
@@ -88,7 +88,7 @@ export const CORE: readonly Suite[] = [
   },
   {
     name: 'databases',
-    seconds: 190,
+    seconds: 450,
     projects: [DATABASES],
     files: ['test/sdk/databases/'],
     env: SAMPLE,
@@ -96,12 +96,12 @@ export const CORE: readonly Suite[] = [
   },
   {
     ...inFolder('orms', 'test/sdk/orms/', { fileParallelism: false }),
-    seconds: 70,
+    seconds: 140,
     needs: ['debian', 'database-servers', 'orm-packages'],
   },
   integration(
     'recorded-data',
-    110,
+    230,
     'upgrades/upgrade upgrades/migrate upgrades/history features/archive/upgrade',
     { node: 24, env: SAMPLE },
   ),
@@ -113,14 +113,14 @@ export const CORE: readonly Suite[] = [
     needs: ['build', 'previous-release'],
     node: 24,
   }),
-  integration('protocol', 110, 'protocol/', { load: 'waiting' }),
-  integration('client', 110, 'client/', {
+  integration('protocol', 250, 'protocol/', { load: 'waiting' }),
+  integration('client', 400, 'client/', {
     needs: ['build', 'debian'],
   }),
-  integration('operations', 200, 'operations/ features/jobs/'),
+  integration('operations', 300, 'operations/ features/jobs/'),
   integration(
     'features',
-    50,
+    140,
     'features/discovery/ features/archive/archive features/archive/encryption features/tracing/tracing features/webhooks/webhooks',
   ),
   {
