@@ -166,10 +166,7 @@ export class ScheduleStory {
   }
 
   /** The schedule is paused, and has no queue, so only its losses can be problems. */
-  async #checkLosses(
-    { id, dropped, counts }: Schedule,
-    kinds: readonly string[],
-  ): Promise<void> {
+  async #checkLosses({ id, dropped, counts }: Schedule, kinds: readonly string[]): Promise<void> {
     for (const gid of this.#acknowledged.keys()) {
       if (!gid.startsWith(`${id}@`) || this.#called.has(gid) || (await this.#exists(gid))) continue;
       this.#world.count('checked.droppedRun');
