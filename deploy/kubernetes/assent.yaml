@@ -566,7 +566,7 @@ metadata:
     app.kubernetes.io/component: record
     app.kubernetes.io/instance: assent
     app.kubernetes.io/name: assent
-  name: assent-record-cb620bc8
+  name: assent-record-21ec9157
   namespace: assent
 spec:
   backoffLimit: 20
